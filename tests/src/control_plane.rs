@@ -466,6 +466,16 @@ impl ControlPlane<'_> {
             .to_owned()
     }
 
+    /// Returns the client URL of each running member of a real etcd cluster.
+    pub async fn endpoints(&self, etcd: &str) -> BTreeMap<String, String> {
+        let endpoints = self
+            .account
+            .control
+            .post("etcd/endpoints", &json!(etcd))
+            .await;
+        serde_json::from_value(endpoints).expect("the endpoints should parse")
+    }
+
     /// Writes through each real member and returns the cluster's state. `hashes` has each member's
     /// `hashkv`, `keys` has its key count per prefix, and `got_a_database` lists the members that
     /// received the leader's database.

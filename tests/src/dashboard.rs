@@ -37,6 +37,13 @@ impl View {
         self.buttons().into_iter().find(|it| it.label == label)
     }
 
+    /// Returns the first button whose label starts with these words.
+    pub fn button_starting_with(&self, words: &str) -> Option<Button> {
+        self.buttons()
+            .into_iter()
+            .find(|it| it.label.starts_with(words))
+    }
+
     /// Returns the visible text. `[[Label]]` is a prominent button, `[Label]` an ordinary one, and
     /// `<Label>` a link.
     pub fn text(&self) -> String {

@@ -58,7 +58,7 @@ async fn cli_backs_up_restores_and_undoes() {
     );
     let early = shell.run("apply plan.applied.json").await;
     assert!(
-        early.code == 1 && early.text().contains("not yet been attached"),
+        early.code == 1 && early.text().contains("--allow-unattached"),
         "{early:?}"
     );
     assert_eq!(

@@ -52,7 +52,7 @@ async fn dashboard_gets_html_and_other_callers_get_json() {
         .start()
         .await;
 
-    assert!(render(&plan, &point).await.contains("cannot be restored"));
+    assert!(render(&plan, &point).await.contains("Not ready yet"));
     assert_eq!(
         plan.invoke(point.clone()).await.unwrap()["outcome"],
         "planned"

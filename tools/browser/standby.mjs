@@ -18,9 +18,9 @@ try {
   // No volume shows the members' zones, so this plan is refused, and its advice has a guess.
   assert.equal(await page.getByRole('button', { name: 'Apply this plan' }).count(), 0, 'a guess should not be applied unseen')
   await look(page, 'standby-zones')
-  await click(page, 'Plan a manual restore')
+  await page.getByRole('button', { name: /^Plan a restore to / }).click()
   await settled(page)
-  await shows(page, 'Ready: main and events of')
+  await shows(page, 'Ready: the etcd clusters main and events of')
   await look(page, 'standby-plan')
   await click(page, 'Apply this plan')
   await confirm(page, 'etcd main', 'etcd events')

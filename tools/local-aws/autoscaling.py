@@ -273,5 +273,6 @@ ROUTES: dict[tuple[str, str], Callable[[Account, Any], Any]] = {
     ("POST", "etcd/damaged"): lambda owner, request: owner.groups.members.damage(**request),
     ("POST", "etcd/skipped"): lambda owner, request: owner.groups.members.skip_entries(**request),
     ("POST", "etcd/leader"): lambda owner, name: owner.groups.members.leader(name),
+    ("POST", "etcd/endpoints"): lambda owner, name: owner.groups.members.endpoints(name),
     ("POST", "etcd/state"): lambda owner, request: owner.groups.members.state(**request),
 }

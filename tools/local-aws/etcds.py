@@ -313,6 +313,9 @@ class Etcds(Members):
         statuses = {server.member: self.call(server, "maintenance/status", {}) for server in self.cluster_members(name)}
         return next(member for member, status in statuses.items() if status["leader"] == status["header"]["member_id"])
 
+    def endpoints(self, name: str) -> dict[str, str]:
+        return {server.member: self.url(server, server.member, 0) for server in self.cluster_members(name)}
+
     def state(self, name: str, prefixes: list[str]) -> dict[str, Any]:
         """Writes through each member, then returns each member's key count per prefix and its `hashkv`."""
         members, revision = self.cluster_members(name), None

@@ -1,6 +1,12 @@
 //! Status labels and headlines for an etcd cluster, shared by all front ends.
 
+use crate::humanize::{agree, etcd_clusters_at_start};
 use crate::status::{EtcdClusterStatus, FindingKind, Need};
+
+/// The verbs that change for several etcd clusters.
+const IS: &str = "is";
+const HAS: &str = "has";
+const HAS_HAD: &str = "has had its";
 
 /// An etcd cluster's most urgent problem, if it has any.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,54 +21,76 @@ impl Diagnosis {
     /// Returns a short label for use in tables.
     #[must_use]
     pub fn label(self) -> &'static str {
-        let (label, _) = self.label_and_predicate();
+        let [label, ..] = self.wording();
         label
     }
 
-    /// Returns a one-sentence summary that names the etcd cluster.
+    /// Returns a one-sentence summary that names the etcd clusters with this diagnosis.
     #[must_use]
-    pub fn headline(self, cluster: &str, etcd_cluster: &str) -> String {
-        let (_, predicate) = self.label_and_predicate();
-        format!("etcd {etcd_cluster} of {cluster} {predicate}.")
+    pub fn headline(self, cluster: &str, etcd_clusters: &[&str]) -> String {
+        let (names, predicate) = (
+            etcd_clusters_at_start(etcd_clusters),
+            self.predicate(etcd_clusters.len()),
+        );
+        format!("{names} of {cluster} {predicate}.")
     }
 
-    fn label_and_predicate(self) -> (&'static str, &'static str) {
+    /// Returns what follows the names of this many etcd clusters, such as `have lost quorum`.
+    #[must_use]
+    pub fn predicate(self, count: usize) -> String {
+        let [_, verb, rest] = self.wording();
+        let verb = match verb {
+            IS => agree(count, IS, "are"),
+            HAS => agree(count, HAS, "have"),
+            HAS_HAD => agree(count, HAS_HAD, "have had their"),
+            other => other,
+        };
+        format!("{verb} {rest}")
+    }
+
+    /// Returns the label, and the verb and the rest of the predicate.
+    fn wording(self) -> [&'static str; 3] {
         if let Some(finding) = self.finding {
             return match finding {
-                FindingKind::MissingVoters => ("Voters missing", "is missing voters"),
-                FindingKind::NoProgress => ("No writes", "has stopped writing"),
+                FindingKind::MissingVoters => ["Voters missing", IS, "missing voters"],
+                FindingKind::NoProgress => ["No writes", HAS, "stopped writing"],
                 FindingKind::UnreadVolumes => {
-                    ("Volumes unverified", "has new volumes that may be blank")
+                    ["Volumes unverified", HAS, "new volumes that may be blank"]
                 }
                 FindingKind::CopiesNotRestored => {
-                    ("Not restored", "is not restored from its copies")
+                    ["Not restored", IS, "not restored from the copies"]
                 }
             };
         }
         match self.need {
-            Need::FinishRestore => ("Restore not finished", "has an unfinished restore"),
-            Need::Restore => ("Quorum lost", "has lost quorum"),
-            Need::Start => ("Nodes stopped", "has members without a running node"),
-            Need::Attach => ("Volumes detached", "has detached volumes"),
-            Need::Outage => ("No quorum", "has too few working members for quorum"),
-            Need::Rejoin => ("Member lost", "has lost a member"),
-            Need::Enlarge => ("Volume full", "has a full volume"),
-            Need::Compact => ("Database full", "has a full database and rejects writes"),
-            Need::Impaired => ("Member impaired", "has an impaired member"),
-            Need::Repair => ("Member not working", "has a member that is not working"),
-            Need::CorrectStore => ("Unsafe store", "could be wiped by etcd-manager"),
-            Need::Mend => ("Backup incomplete", "cannot be backed up completely"),
-            Need::Backup => ("No recent backup", "has no recent backup"),
-            Need::Verify => ("Not verified recently", "has no recently verified backup"),
-            Need::Migrate => ("Old points ignored", "has backups that need migration"),
-            Need::Compare => ("Data replaced", "has had its data replaced"),
-            Need::Correct => ("Damage found", "has damage in its last verified snapshots"),
-            Need::Recount => (
+            Need::FinishRestore => ["Restore not finished", HAS, "an unfinished restore"],
+            Need::Restore => ["Quorum lost", HAS, "lost quorum"],
+            Need::Start => ["Nodes stopped", HAS, "members without a running node"],
+            Need::Attach => ["Volumes detached", HAS, "detached volumes"],
+            Need::Outage => ["No quorum", HAS, "too few working members for quorum"],
+            Need::Rejoin => ["Member lost", HAS, "lost a member"],
+            Need::Enlarge => ["Volume full", HAS, "a full volume"],
+            Need::Compact => [
+                "Database full",
+                HAS,
+                "a full database, which rejects writes",
+            ],
+            Need::Impaired => ["Member impaired", HAS, "an impaired member"],
+            Need::Repair => ["Member not working", HAS, "a member that is not working"],
+            Need::CorrectStore => ["Unsafe store", "could", "be wiped by etcd-manager"],
+            Need::Mend => ["Backup incomplete", "cannot", "be backed up completely"],
+            Need::Backup => ["No recent backup", HAS, "no recent backup"],
+            Need::Verify => ["Not verified recently", HAS, "no recently verified backup"],
+            Need::Migrate => ["Old points ignored", HAS, "backups that need migration"],
+            Need::Compare => ["Data replaced", HAS_HAD, "data replaced"],
+            Need::Correct => ["Damage found", HAS, "damage in the last verified snapshots"],
+            Need::Recount => [
                 "Snapshots ignored",
-                "has no volumes and no trusted snapshot",
-            ),
-            Need::Nothing => ("Backed up", "is backed up"),
-            Need::Deleted => ("Deleted", "has no volumes and is treated as deleted"),
+                HAS,
+                "no volumes and no trusted snapshot",
+            ],
+            Need::Nothing => ["Backed up", IS, "backed up"],
+            Need::Deleted => ["Deleted", IS, "without volumes, and treated as deleted"],
         }
     }
 }
@@ -89,6 +117,7 @@ impl EtcdClusterStatus {
     /// Returns the diagnosis as one sentence.
     #[must_use]
     pub fn headline(&self) -> String {
-        self.diagnosis().headline(&self.cluster, &self.etcd_cluster)
+        self.diagnosis()
+            .headline(&self.cluster, &[&self.etcd_cluster])
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::advice::Text;
+use crate::advice::{Text, merge_messages};
 
 explained! {
     /// Why an invocation failed, except for refusals. If the name contains `Incomplete` or
@@ -262,10 +262,17 @@ impl Refusal {
         }
     }
 
+    /// Returns one refusal for all that differ only in their subject.
+    #[must_use]
+    pub fn merge(refusals: &[Self]) -> Vec<Self> {
+        merge_messages(refusals.iter().cloned(), |refusal| &mut refusal.message)
+    }
+
     /// Combines several refusals into one, which has the first refusal's type. Returns `None` for
     /// an empty slice.
     #[must_use]
     pub fn combine(refusals: &[Self]) -> Option<Self> {
+        let refusals = Self::merge(refusals);
         let (first, rest) = refusals.split_first()?;
         let mut combined = first.message.clone();
         let mut last_kind = first.kind;

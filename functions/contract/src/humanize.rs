@@ -5,6 +5,7 @@ use std::fmt::Display;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::advice::{Text, join};
+use crate::defaults::ETCD_CLUSTER as MAIN;
 use crate::text;
 
 /// Formats a count with its noun, as in `1 volume` or `2 volumes`.
@@ -29,6 +30,36 @@ pub fn members<T: Display>(names: impl IntoIterator<Item = T>) -> String {
     let names = Vec::from_iter(names);
     let suffix = if names.len() == 1 { "" } else { "s" };
     format!("member{suffix} {}", join(&names))
+}
+
+/// Names etcd clusters, as in `the etcd cluster events`. Only `main` is clear by itself, whereas
+/// `events` could be taken for a function's events.
+pub fn etcd_clusters<T: Display>(names: impl IntoIterator<Item = T>) -> String {
+    name_etcd_clusters(names, MAIN, "the")
+}
+
+/// Like [`etcd_clusters`], for the start of a sentence.
+pub fn etcd_clusters_at_start<T: Display>(names: impl IntoIterator<Item = T>) -> String {
+    name_etcd_clusters(names, "etcd main", "The")
+}
+
+fn name_etcd_clusters<T: Display>(
+    names: impl IntoIterator<Item = T>,
+    only_main: &str,
+    article: &str,
+) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| name.to_string()).collect();
+    match names.as_slice() {
+        [name] if name == MAIN => only_main.to_owned(),
+        [name] => format!("{article} etcd cluster {name}"),
+        _ => format!("{article} etcd clusters {}", format_list(names)),
+    }
+}
+
+/// Returns the form of a word that agrees with `number` things, as in `has` or `have`.
+#[must_use]
+pub fn agree<'w>(number: usize, singular: &'w str, plural: &'w str) -> &'w str {
+    if number == 1 { singular } else { plural }
 }
 
 /// A time unit for displaying ages.

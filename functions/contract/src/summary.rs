@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::advice::{Part, Remedy, Span, Text};
-use crate::humanize::count;
+use crate::humanize::{count, etcd_clusters, format_utc};
 use crate::nothing::NothingResult;
 use crate::recover::Recover;
 use crate::status::{EtcdClusterStatus, Need};
@@ -81,31 +81,33 @@ impl Summary {
         Self::new(format!("Nothing to do: {reason}."))
     }
 
-    /// Creates a summary from the headline of the most urgent etcd cluster. If etcd is at risk,
-    /// adds the first step that the operator should take.
+    /// Creates a summary from the headline of the most urgent etcd cluster, and of those on its nodes
+    /// that share it. If etcd is at risk, adds the first step that the operator should take.
     #[must_use]
     pub fn from_status(most_urgent: &EtcdClusterStatus, others: &[EtcdClusterStatus]) -> Self {
-        let mut summary = Self::new(most_urgent.headline());
+        let all = [most_urgent].into_iter().chain(others);
+        let mut groups = group_by_diagnosis(all.clone()).into_iter();
+        let first = groups.next().unwrap_or_default();
+        let mut summary = Self::new(shared_headline(&first));
         if let Some(step) = most_urgent.next_steps.first() {
             if most_urgent.need.is_urgent() {
-                summary = summary.with_advice(&step.what);
+                let (advice, _) = step.what.split_off_deletion();
+                summary = summary.with_advice(&advice);
             }
             summary = summary.with_sentence("`etcd_clusters` has all steps.");
         }
-        summary = summary.with_left_behind([most_urgent].into_iter().chain(others));
-        // The operator must not take replaced data for a part of another etcd cluster's outage.
-        let is_named = |other: &&EtcdClusterStatus| {
-            matches!(other.need, Need::Restore | Need::Outage)
-                || (other.need == Need::Compare && most_urgent.need != Need::Compare)
-        };
-        let (named, others): (Vec<_>, Vec<_>) = others.iter().partition(is_named);
-        for other in named {
-            summary = summary.with_sentence(&other.headline());
+        summary = summary.with_left_behind(all);
+        let mut needing_action = 0;
+        for group in groups {
+            let need = group[0].need;
+            // The operator must not take replaced data for a part of another etcd cluster's outage.
+            let is_hidden_wipe = need == Need::Compare && most_urgent.need != Need::Compare;
+            if matches!(need, Need::Restore | Need::Outage) || is_hidden_wipe {
+                summary = summary.with_sentence(&shared_headline(&group));
+            } else if need.requires_action() {
+                needing_action += group.len();
+            }
         }
-        let needing_action = others
-            .iter()
-            .filter(|other| other.need.requires_action())
-            .count();
         if needing_action > 0 {
             let more = count(needing_action, "more etcd cluster");
             summary = summary.with_sentence(&format!("Also check {more}."));
@@ -121,9 +123,10 @@ impl Summary {
     ) -> Self {
         for status in statuses {
             for point in &status.left_behind {
-                let (name, cluster) = (&status.etcd_cluster, &status.cluster);
+                let (name, cluster) = (etcd_clusters([&status.etcd_cluster]), &status.cluster);
+                let point = format_utc(*point);
                 self = self.with_sentence(&format!(
-                    "An undo has left behind writes to etcd {name} of {cluster}, which recovery \
+                    "An undo has left behind writes to {name} of {cluster}, which recovery \
                      point {point} still has."
                 ));
             }
@@ -170,6 +173,23 @@ impl Summary {
         self.recover = Some(event);
         self
     }
+}
+
+/// Groups the etcd clusters that have the same cluster and diagnosis. The statuses are sorted by
+/// need, and then by cluster.
+fn group_by_diagnosis<'s>(
+    statuses: impl Iterator<Item = &'s EtcdClusterStatus>,
+) -> Vec<Vec<&'s EtcdClusterStatus>> {
+    let statuses: Vec<_> = statuses.collect();
+    let groups = statuses.chunk_by(|left, right| {
+        left.cluster == right.cluster && left.diagnosis() == right.diagnosis()
+    });
+    groups.map(<[_]>::to_vec).collect()
+}
+
+fn shared_headline(group: &[&EtcdClusterStatus]) -> String {
+    let names: Vec<&str> = group.iter().map(|it| it.etcd_cluster.as_str()).collect();
+    group[0].diagnosis().headline(&group[0].cluster, &names)
 }
 
 /// Returns the recovery that the messages suggest, if there is exactly one. With several, the

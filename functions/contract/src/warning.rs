@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::advice::Text;
+use crate::advice::{Text, merge_messages};
 
 /// The caution shown first when unverified volumes are assumed to be blank.
 const UNVERIFIED_VOLUMES_CAUTION: &str = "Some volumes are new and have not been verified. If the cluster \
@@ -212,11 +212,11 @@ pub fn overwrite_caution(warnings: &[Warning]) -> Option<&'static str> {
         .then_some(UNVERIFIED_VOLUMES_CAUTION)
 }
 
-/// Removes consecutive warnings with the same message, such as one reported for several members.
-pub fn dedup_warnings<'a>(warnings: impl IntoIterator<Item = &'a Warning>) -> Vec<&'a Warning> {
-    let mut distinct: Vec<&Warning> = warnings.into_iter().collect();
-    distinct.dedup_by(|next, first| next.message == first.message);
-    distinct
+/// Returns one warning for all that have the same message, or that differ only in their subject.
+pub fn merge_warnings<'a>(warnings: impl IntoIterator<Item = &'a Warning>) -> Vec<Warning> {
+    merge_messages(warnings.into_iter().cloned(), |warning| {
+        &mut warning.message
+    })
 }
 
 impl Warning {

@@ -1,5 +1,6 @@
 //! Old volumes that return, on purpose or by accident.
 
+use etcd_backup_contract::humanize::format_utc;
 use std::time::Duration;
 
 use scenarios::{LocalAws, clock};
@@ -58,7 +59,7 @@ async fn old_volume_that_returns_by_accident_raises_the_alarm_once() {
     let plan = site.console.plan.invoke(status["plan"].clone()).await;
     for response in [status, plan.unwrap()] {
         assert!(
-            summary(&response).contains(left.as_str().unwrap()),
+            summary(&response).contains(&format_utc(left.as_str().unwrap().parse().unwrap())),
             "{response:#}"
         );
     }

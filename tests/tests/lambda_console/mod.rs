@@ -9,6 +9,7 @@ mod new_etcd;
 mod next_steps;
 mod operator;
 mod pasting;
+mod real_commands;
 mod real_etcd;
 mod single_node;
 mod summary_model;

@@ -11,7 +11,7 @@ use crate::recover::ALL_MEMBERS;
 const BOTH: [&str; 2] = ["main", "events"];
 const STORE_CHECK: &str = "etcd-cluster-created";
 const CLOSING_COMMANDS: [&str; 4] = [
-    "hashkv",
+    "endpoint status",
     "rolling-update",
     "masterleases",
     "terraform import",
@@ -137,8 +137,9 @@ async fn each_warning_that_protects_data_precedes_its_action() {
         "no control-plane node is running",
         "under `apply`",
         STORE_CHECK,
-        "copy it now",
+        "saved-BACKUP",
         "Start all control-plane nodes together",
+        "endpoint health",
         "first-stage members are healthy",
         "under `then`",
         "hashkv",

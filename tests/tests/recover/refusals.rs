@@ -280,10 +280,7 @@ async fn slow_recovery_is_refused_when_nothing_is_lost() {
     assert!(
         assert_refused(&account, &shell, "", "NothingLost")
             .await
-            .contains(&format!(
-                "{} of member b of main of k8s.example.com is not lost",
-                b.id
-            ))
+            .contains(&format!("only the tags are missing from {}", b.id))
     );
     account.tag(&b.id, &b.tags).await;
     plane.destroy_volumes("events", &ALL_MEMBERS).await;

@@ -8,7 +8,8 @@ use super::joint::{OLDER_POINT, live_volumes, restored_count, rollback_event, si
 use super::*;
 
 const BOTH: [&str; 2] = ["main", "events"];
-const PLAN: &str = "Plan a manual restore";
+/// The start of the label of each button that sends a suggested plan.
+const PLAN: &str = "Plan a ";
 const APPLY: &str = "Apply this plan";
 /// The buttons that lead to an apply, in the order in which the operator prefers them.
 const FORWARD: [&str; 4] = [APPLY, "Continue the restore", "Verify now", PLAN];
@@ -16,10 +17,12 @@ const FORWARD: [&str; 4] = [APPLY, "Continue the restore", "Verify now", PLAN];
 /// Clicks through to the apply, and returns its result.
 async fn click_until_applied(dashboard: &Dashboard, mut view: View) -> View {
     for _ in 0..12 {
-        let label = FORWARD.into_iter().find(|it| view.button(it).is_some());
-        let label = label.unwrap_or_else(|| panic!("no button leads on: {}", view.0));
-        view = dashboard.click(&view, label).await;
-        if label == APPLY {
+        let button = FORWARD
+            .into_iter()
+            .find_map(|it| view.button_starting_with(it));
+        let button = button.unwrap_or_else(|| panic!("no button leads on: {}", view.0));
+        view = dashboard.click(&view, &button.label).await;
+        if button.label == APPLY {
             return view;
         }
     }
@@ -29,7 +32,7 @@ async fn click_until_applied(dashboard: &Dashboard, mut view: View) -> View {
 /// Returns the first button that plans a restore of only this etcd cluster, or undoes one.
 fn button_for(view: &View, label: &str, etcd: &str) -> Option<Button> {
     let mut buttons = view.buttons().into_iter();
-    buttons.find(|it| it.label == label && it.event["etcd_cluster"] == etcd)
+    buttons.find(|it| it.label.starts_with(label) && it.event["etcd_cluster"] == etcd)
 }
 
 /// Continues an interrupted restore from a fresh page. Returns the apply's result, if there is one.
@@ -69,7 +72,13 @@ async fn finish_rollback(account: &LocalAccount) {
     let plan = dashboard.invoke("plan", &buttons[0].event).await;
     click_until_applied(&dashboard, plan).await;
     for etcd in BOTH {
-        assert_eq!(dashboard.open(CLUSTER, etcd).await.button(PLAN), None);
+        assert_eq!(
+            dashboard
+                .open(CLUSTER, etcd)
+                .await
+                .button_starting_with(PLAN),
+            None
+        );
     }
 }
 

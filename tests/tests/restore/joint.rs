@@ -117,7 +117,7 @@ async fn parts_may_differ_in_points_members_and_stages() {
     assert_eq!(restored_count(&account).await, 5);
     assert_eq!(second.get("then"), None);
     assert!(
-        any_contains_all(&second["next_steps"], &["For etcd main", "replace c"]),
+        any_contains_all(&second["next_steps"], &["For main", "replace c"]),
         "{second:#}"
     );
     restore.invoke(second["undo"].clone()).await.unwrap();
@@ -178,7 +178,7 @@ async fn lost_response_of_a_restore_with_mixed_stages_leaves_no_part_behind() {
     let finished = restore.invoke(then).await.unwrap();
     let steps = &finished["next_steps"];
     assert!(
-        any_contains_all(steps, &["main was restored too"]),
+        any_contains_all(steps, &["the restore of main"]),
         "{steps:#}"
     );
 

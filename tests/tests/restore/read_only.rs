@@ -55,6 +55,10 @@ async fn plan_matches_restore_and_has_no_side_effects() {
     plans[0]["next_steps"].as_array_mut().unwrap().remove(0);
     let first = plans[0]["advice"].as_array_mut().unwrap().remove(0);
     assert_eq!(first["what"][1], json!({"do": "ask_restore"}));
+    // Only `restore` can report a dry run.
+    for plan in &mut plans {
+        plan["summary"].take();
+    }
     assert_eq!(plans[0], plans[1]);
 }
 

@@ -116,7 +116,7 @@ async fn list_plan_and_backup_report_pending_second_stage() {
             .iter()
             .map(|warning| text(&warning["message"]));
         let message = messages
-            .find(|warning| warning.contains("is waiting for the second"))
+            .find(|warning| warning.contains("its first stage is applied"))
             .unwrap();
         let events = message.split("to the `restore` function: ").skip(1);
         let event = |text| {

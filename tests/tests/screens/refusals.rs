@@ -5,6 +5,9 @@ use scenarios::RawSnapshot;
 
 use super::*;
 
+/// The first words of a plan that cannot be applied.
+const BLOCKED: [&str; 3] = ["Refused: ", "Not ready yet: ", "Not recommended: "];
+
 /// Runs a command and asserts that it is refused, fits on one screen and ends with a suggested
 /// command.
 async fn assert_refused(user: &mut Transcript, arguments: &str) {
@@ -14,7 +17,8 @@ async fn assert_refused(user: &mut Transcript, arguments: &str) {
         .lines()
         .find(|line| !line.starts_with("--at is read in"));
     assert!(
-        verdict.is_some_and(|line| line.starts_with("Refused: ")) && height(&screen) <= 30,
+        verdict.is_some_and(|line| BLOCKED.iter().any(|it| line.starts_with(it)))
+            && height(&screen) <= 30,
         "{output:?}"
     );
     assert!(!output.next_command().is_empty());
@@ -192,13 +196,7 @@ async fn unusable_recovery_points_are_refused() {
         assert_refused(&mut user, &plan(hour)).await;
     }
     assert_eq!(user.run_last_suggestion().await.code, 0);
-    assert!(
-        user.shell
-            .run(&plan(15))
-            .await
-            .stdout
-            .starts_with("Ready: ")
-    );
+    assert!(user.shell.run_json(&plan(15)).await["apply"].is_object());
     assert_refused(&mut user, &format!("{} --members a", plan(15))).await;
     user.skip_suggestions("etcd-backup backup");
     insta::assert_snapshot!(user.finish());

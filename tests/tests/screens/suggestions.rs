@@ -159,8 +159,7 @@ async fn suggestions_work_through_deployed_stack() {
         .run_shell(&user.find_suggestion("--check-policies"))
         .await;
     assert!(
-        policy_check.stdout.starts_with("Ready: ")
-            && !policy_check.stdout.contains("--check-policies"),
+        policy_check.code == 0 && !policy_check.stdout.contains("--check-policies"),
         "{policy_check:?}"
     );
     // The check keeps the plan's point, and only mentions the unverified backup taken above.

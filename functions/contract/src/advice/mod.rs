@@ -10,6 +10,7 @@ mod precondition;
 mod serde_adapters;
 mod shell;
 mod step;
+mod subjects;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -22,4 +23,5 @@ pub use precondition::Precondition;
 pub(crate) use serde_adapters::{as_error, as_words, serialize_stored};
 pub use shell::{Shell, Tool, shell_quote};
 pub use step::{Step, Steps};
+pub use subjects::merge_messages;
 pub use text::{Piece, Span, Text, field_error};

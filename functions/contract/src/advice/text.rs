@@ -62,6 +62,7 @@ enum TextAnnotationKind {
     Part(Part),
     Link(DocLink),
     Age,
+    Subjects(Vec<String>),
     Precondition(Precondition),
     NextStep,
 }
@@ -76,6 +77,13 @@ pub enum Span<'a> {
     Link(DocLink),
     /// A relative time, such as `30m ago`, which must not be wrapped across lines.
     Age(&'a str),
+    /// The volumes, members or etcd clusters that the message is about.
+    Subjects {
+        /// One entry for each of them.
+        names: &'a [String],
+        /// The entries as a list.
+        rendered: &'a str,
+    },
     /// A condition that the operator must check before running the commands that follow.
     Precondition(Precondition),
     /// The boundary between two steps in one message.
@@ -94,7 +102,10 @@ impl<'a> Span<'a> {
     #[must_use]
     pub fn as_str(self) -> &'a str {
         match self {
-            Self::Plain(rendered) | Self::Age(rendered) | Self::Part { rendered, .. } => rendered,
+            Self::Plain(rendered)
+            | Self::Age(rendered)
+            | Self::Subjects { rendered, .. }
+            | Self::Part { rendered, .. } => rendered,
             Self::Link(link) => link.path(),
             Self::Precondition(precondition) => precondition.as_str(),
             Self::NextStep => ". ",
@@ -171,6 +182,9 @@ impl Text {
             Span::Plain(rendered) => self.words.push_str(rendered),
             Span::Link(link) => self.add_annotation(link.path(), TextAnnotationKind::Link(link)),
             Span::Age(rendered) => self.add_annotation(rendered, TextAnnotationKind::Age),
+            Span::Subjects { names, rendered } => {
+                self.add_annotation(rendered, TextAnnotationKind::Subjects(names.to_vec()));
+            }
             Span::Precondition(precondition) => {
                 self.add_annotation(
                     span.as_str(),
@@ -216,6 +230,7 @@ impl Text {
                 TextAnnotationKind::Part(part) => Span::Part { part, rendered },
                 TextAnnotationKind::Link(link) => Span::Link(*link),
                 TextAnnotationKind::Age => Span::Age(rendered),
+                TextAnnotationKind::Subjects(names) => Span::Subjects { names, rendered },
                 TextAnnotationKind::Precondition(precondition) => Span::Precondition(*precondition),
                 TextAnnotationKind::NextStep => Span::NextStep,
             });
@@ -363,19 +378,37 @@ impl Text {
         self.requests().count() > 1 && self.first_step().requests().next().is_none()
     }
 
-    /// Returns the first step of a message [built from steps](Self::from_steps), or else the whole
-    /// message.
+    /// Splits a message that was [built from steps](Self::from_steps). Any other is a single step.
+    #[must_use]
+    pub fn steps(&self) -> Vec<Self> {
+        let mut steps = Vec::new();
+        for spans in self.spans().split(|span| *span == Span::NextStep) {
+            let mut step = Self::default();
+            for span in spans {
+                step.add(*span);
+            }
+            steps.push(step);
+        }
+        steps
+    }
+
+    /// Returns the first of [`Self::steps`].
     #[must_use]
     pub fn first_step(&self) -> Self {
-        let mut first = Self::default();
-        for span in self
-            .spans()
-            .into_iter()
-            .take_while(|span| *span != Span::NextStep)
-        {
-            first.add(span);
-        }
-        first
+        self.steps().swap_remove(0)
+    }
+
+    /// Returns the message without the step that accepts a deletion, and that step. It silences the
+    /// alarm, so it must never be what catches the operator's eye.
+    #[must_use]
+    pub fn split_off_deletion(&self) -> (Self, Option<Self>) {
+        let condition = Span::Precondition(Precondition::DeletedOnPurpose);
+        let mut steps = self.steps();
+        let index = steps
+            .iter()
+            .position(|step| step.spans().first() == Some(&condition));
+        let deletion = index.map(|index| steps.remove(index));
+        (Self::from_steps(steps), deletion)
     }
 
     /// Joins messages up to a limit, followed by a count of the rest.

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::{Acceptance, Event, Outcome, RestoreResult, StepState};
+use super::{Acceptance, Event, Mode, Outcome, RestoreResult, StepState};
 use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
-use crate::humanize::{format_list, members, time_with_age};
+use crate::humanize::{etcd_clusters, format_list, members, time_with_age};
 use crate::{field, text};
 
 /// The state of a restore, in a sentence or two.
@@ -44,7 +44,46 @@ pub enum NextAction<'a> {
     FixVolumes,
 }
 
+/// What stands between a plan and its apply. Its headline begins with this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PlanState {
+    /// The plan advises other data, a repair, or no restore.
+    NotRecommended,
+    /// The operator must decide or fix something.
+    Refused,
+    /// A suggested verification comes first.
+    NeedsVerification,
+    /// A suggested plan event comes first.
+    NeedsEvent,
+    /// Only attached volumes block it.
+    NeedsStoppedNodes,
+    /// The steps lead to its `apply`.
+    Ready,
+}
+
 impl RestoreResult {
+    /// Returns the state of a plan.
+    #[must_use]
+    pub fn plan_state(&self) -> PlanState {
+        match self.next_action() {
+            NextAction::Suggestion(advice) if advice.is_question() => PlanState::Refused,
+            NextAction::Suggestion(_) if self.discouraged || self.suggests_other_data() => {
+                PlanState::NotRecommended
+            }
+            NextAction::Suggestion(advice) if advice.requires_setting() => PlanState::Refused,
+            NextAction::Suggestion(advice) => match advice.requests().next() {
+                Some(Request::Verify(_)) => PlanState::NeedsVerification,
+                Some(Request::Restore(event)) if event.mode == Some(Mode::Plan) => {
+                    PlanState::NeedsEvent
+                }
+                _ => PlanState::Refused,
+            },
+            NextAction::Decide(_) | NextAction::FixVolumes => PlanState::Refused,
+            NextAction::Steps(_) if self.refusals.is_empty() => PlanState::Ready,
+            NextAction::Steps(_) => PlanState::NeedsStoppedNodes,
+        }
+    }
+
     /// Returns what the operator should do next.
     #[must_use]
     pub fn next_action(&self) -> NextAction<'_> {
@@ -117,7 +156,8 @@ impl RestoreResult {
     /// Describes the state of the restore.
     #[must_use]
     pub fn headline(&self, now: Timestamp) -> Headline {
-        let etcd = format!("{} of {}", self.etcd_cluster_names(), self.cluster);
+        let names = etcd_clusters(self.parts().map(|part| &part.etcd_cluster));
+        let etcd = format!("{names} of {}", self.cluster);
         let source = self.describe_sources(now);
         let (tone, text) = match self.outcome {
             Outcome::Interrupted => (
@@ -136,7 +176,7 @@ impl RestoreResult {
             Outcome::Undone => self.describe_undo(&etcd),
         };
         let is_accepted = self.acceptances().all(Acceptance::is_ok);
-        if is_accepted || tone == Tone::Bad {
+        if is_accepted || tone == Tone::Bad || !self.refusals.is_empty() {
             return Headline { tone, text };
         }
         let caveat = if self.starts_etcd() {
@@ -168,7 +208,7 @@ impl RestoreResult {
         }
         let sources = self.parts().map(|part| {
             let name = &part.etcd_cluster;
-            text![part.describe_source(now), " for {name}"]
+            text![part.describe_source(now), " for ", etcd_clusters([name])]
         });
         Text::join(sources, " and ")
     }
@@ -217,25 +257,50 @@ impl RestoreResult {
     }
 
     fn describe_plan(&self, etcd: &str, source: Text) -> (Tone, Text) {
-        if let Some(refusal) = self.main_refusal() {
-            let is_joint = !self.also.is_empty();
-            let reason = match refusal.kind {
-                RefusalKind::VolumeAttached if is_joint => "while volumes are attached",
-                RefusalKind::VolumeAttached => "while its volumes are attached",
-                RefusalKind::MemberClaimed if is_joint => "while members have volumes",
-                RefusalKind::MemberClaimed => "while its members have volumes",
-                RefusalKind::RestoreInProgress => "while another restore is unfinished",
-                RefusalKind::PositionUnknown => "without a safe start order",
-                RefusalKind::AmbiguousHistory => "until you choose a region",
-                _ => "as requested",
-            };
-            let text = text![
-                "Refused: {etcd} cannot be restored to ",
+        let text = match self.plan_state() {
+            PlanState::Ready => return self.describe_ready_plan(etcd, source),
+            PlanState::Refused => {
+                let reason = self.describe_obstacle();
+                let text = text![
+                    "Refused: {etcd} cannot be restored to ",
+                    source,
+                    " {reason}. Nothing was changed"
+                ];
+                return (Tone::Bad, text);
+            }
+            PlanState::NotRecommended => text!["Not recommended: restoring {etcd} to ", source],
+            PlanState::NeedsVerification => text![
+                "Not ready yet: restoring {etcd} to ",
                 source,
-                " {reason}. Nothing was changed"
-            ];
-            return (Tone::Bad, text);
+                " needs a verification"
+            ],
+            PlanState::NeedsEvent => text![
+                "Not ready yet: restoring {etcd} to ",
+                source,
+                " needs another plan"
+            ],
+            PlanState::NeedsStoppedNodes => text![
+                "Not ready yet: once the nodes have stopped, {etcd} can be restored to ",
+                source,
+                ", which loses all later writes"
+            ],
+        };
+        (Tone::Attention, text)
+    }
+
+    fn describe_obstacle(&self) -> &'static str {
+        if self.suggestion.iter().any(Text::is_question) {
+            return "until you choose the data";
         }
+        match self.main_refusal().map(|refusal| refusal.kind) {
+            Some(RefusalKind::RestoreInProgress) => "while another restore is unfinished",
+            Some(RefusalKind::PositionUnknown) => "without a safe start order",
+            Some(RefusalKind::AmbiguousHistory) => "until you choose a region",
+            _ => "as requested",
+        }
+    }
+
+    fn describe_ready_plan(&self, etcd: &str, source: Text) -> (Tone, Text) {
         // Inspection volumes are never handed to kops, so their plan has no acceptance check.
         let text = if self.acceptance.is_none() {
             text![

@@ -1,6 +1,7 @@
 //! Event and response types of the `plan` and `restore` functions.
 
 mod event;
+mod highlights;
 mod joint;
 mod list;
 mod messages;
@@ -8,12 +9,13 @@ mod resolved;
 mod result;
 
 pub use event::{Event, Mode};
+pub use highlights::{EtcdState, Highlights, NewerData};
 pub use joint::{MAX_PARTS, too_many_parts};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
-pub use messages::{Headline, NextAction, Tone, foreign_snapshot_caution};
+pub use messages::{Headline, NextAction, PlanState, Tone, foreign_snapshot_caution};
 pub use resolved::ResolvedRequest;
 pub use result::{
-    Acceptance, Highlights, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
+    Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,
     VolumeSettings,
 };
 use serde::{Deserialize, Serialize};

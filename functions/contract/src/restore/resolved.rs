@@ -34,7 +34,7 @@ impl ResolvedRequest {
     }
 
     /// Resolves an event with the plan that it produced. A point that the plan advises against stays
-    /// open.
+    /// open, and the etcd clusters that can join the next plan are added.
     #[must_use]
     pub fn from_plan(event: &Event, result: &RestoreResult) -> Self {
         let resolve = |event: Event, part: &RestoreResult| {
@@ -45,10 +45,9 @@ impl ResolvedRequest {
         let mut parts = event.parts().into_iter();
         let first = resolve(parts.next().unwrap_or_default(), result);
         let others = parts.zip(&result.also);
+        let others = others.map(|(event, part)| resolve(event, part).plan());
         Self {
-            others: others
-                .map(|(event, part)| resolve(event, part).plan())
-                .collect(),
+            others: others.chain(result.highlights.joining.clone()).collect(),
             ..first
         }
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::Event;
+use super::{Event, Highlights};
 use crate::advice::{Steps, Text};
 use crate::error::Refusal;
 use crate::point::SetReport;
@@ -78,6 +78,9 @@ pub struct RestoreResult {
     /// What to do next, if that is not simply to follow the steps. It contains at most one request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,
+    /// In a plan: `true` if `suggestion` advises a repair, no restore, or another region's data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discouraged: bool,
     /// The operator's next steps, in order.
     #[serde(flatten)]
     pub next_steps: Steps,
@@ -103,23 +106,6 @@ impl RestoreResult {
     pub fn parts(&self) -> impl Iterator<Item = &Self> + Clone {
         std::iter::once(self).chain(&self.also)
     }
-}
-
-/// The main sentences of a plan's diagnosis.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Highlights {
-    /// The state of the etcd cluster, and of any other that has lost quorum.
-    pub state: Option<String>,
-    /// The newest data that the restore skips.
-    pub skipped: Option<String>,
-    /// The new volumes that the restore takes for blank, although they may hold newer data.
-    pub unverified: Option<String>,
-    /// How this region's data compares with the scheduled copies, if both are candidates.
-    pub other_history: Option<String>,
-    /// The members whose volumes in another etcd cluster stay in another zone.
-    pub split_zones: Option<String>,
-    /// The other etcd clusters that keep a new etcd's data.
-    pub kept: Option<String>,
 }
 
 /// A member in the response.

@@ -201,7 +201,7 @@ fn most_urgent_notice(plan: &BackupPlan) -> Option<Notice> {
             })?;
     let EtcdClusterId { cluster, name } = &planned.etcd_cluster;
     Some(Notice::new(
-        &diagnosis.headline(cluster.as_str(), name.as_str()),
+        &diagnosis.headline(cluster.as_str(), &[name.as_str()]),
         &cause,
     ))
 }

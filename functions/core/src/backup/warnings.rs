@@ -140,7 +140,24 @@ pub(super) fn replaced_volume(
         etcd_cluster: state.etcd_cluster.clone(),
         member: member.member.clone()?,
     };
+    let earlier_points = state.points.iter().filter(|earlier| earlier.slot < *point);
+    let mut earlier_backups = earlier_points.flat_map(|earlier| &earlier.snapshots);
+    let has_returned = earlier_backups.any(|backup| backup.volume.id == *current);
+    let last_backups = state.points.iter().filter(|last| last.slot == *point);
+    let mut last_volumes = last_backups
+        .flat_map(|last| &last.snapshots)
+        .map(|it| &it.volume);
+    let was_restored = last_volumes.any(|it| it.id == *before && it.source.is_some());
+    let lost = state
+        .lost
+        .as_ref()
+        .filter(|lost| lost.members.contains(&member_ref.member));
+    // This is an undo. If it leaves behind more than a day of writes, `verify` raises the alarm.
+    if has_returned && was_restored && lost.is_none() {
+        return None;
+    }
     let origin = match &member.volume?.snapshot {
+        _ if has_returned => "The member has used that volume before".to_owned(),
         Some(source) => format!("It was created from {source}"),
         None => "kops creates a blank volume when it finds none".to_owned(),
     };
@@ -148,9 +165,7 @@ pub(super) fn replaced_volume(
         "{member_ref}: volume {before} was replaced by {current}. {origin}, so check that the new \
          one has etcd's data. Recovery point {point} is kept for 30 days"
     ));
-    if let Some(lost) = &state.lost
-        && lost.members.contains(&member_ref.member)
-    {
+    if let Some(lost) = lost {
         if lost.may_have_joined() {
             message.push(text![
                 ". If you have just replaced this member, do not replace it again. To see whether \

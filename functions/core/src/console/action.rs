@@ -23,6 +23,15 @@ pub(crate) enum ButtonStyle {
 }
 
 impl ButtonStyle {
+    /// Returns the prominent style only for a page's recommended action.
+    pub(super) fn primary_if(is_recommended: bool) -> Self {
+        if is_recommended {
+            Self::Primary
+        } else {
+            Self::Normal
+        }
+    }
+
     fn class(self) -> &'static str {
         match self {
             Self::Primary => "btn primary",

@@ -4,6 +4,7 @@
 use etcd_backup_contract::advice::{
     CopyableCommand, Fields, Part, Remedy, Request, Span, Text, enabled_flag, join,
 };
+use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, links, text};
 use maud::{Markup, html};
@@ -29,34 +30,47 @@ impl ViewContext {
         message: &Text,
         show: impl Fn(Span<'_>) -> Option<Markup>,
     ) -> Markup {
-        let copyable = |part: &Part| match self.button_for(part) {
+        let copyable = |part: &Part| match self.button_for(part, ButtonStyle::Link) {
             Some(_) => None,
             None => self.copyable(part),
         };
         render_text_with(message, copyable, |span| {
-            show(span).or_else(|| self.render_button(span))
+            show(span).or_else(|| self.render_button(span, ButtonStyle::Link))
         })
     }
 
-    fn render_button(&self, span: Span<'_>) -> Option<Markup> {
+    fn render_button(&self, span: Span<'_>, style: ButtonStyle) -> Option<Markup> {
         let Span::Part { part, rendered } = span else {
             return None;
         };
         if self.can_recover() && *part == Part::Fields(enabled_flag(field!(recover.undo))) {
             return Some(html! { "the " em { (UNDO_LABEL) } " button" });
         }
-        let button = self.button_for(part)?;
+        let button = self.button_for(part, style)?;
         let begins_sentence = rendered.starts_with(char::is_uppercase);
         Some(html! { @if begins_sentence { "Choose " } @else { "choose " } (button) })
     }
 
-    /// Renders a `status` step as complete sentences. If it suggests `recover` and the stack lacks
-    /// that function, adds how to enable it.
+    /// Renders advice as complete sentences, with each action as a link.
     pub(crate) fn render_advice(&self, advice: &Text) -> Markup {
+        self.render_advice_as(advice, ButtonStyle::Link)
+    }
+
+    /// Renders advice whose only action gets this style. With several, the operator must choose, so
+    /// all are links.
+    pub(super) fn render_advice_as(&self, advice: &Text, style: ButtonStyle) -> Markup {
+        let is_action = |part: &&Part| matches!(part, Part::Do(_) | Part::Run(_));
+        let has_one_action = advice.parts().filter(is_action).count() == 1;
+        let style = if has_one_action {
+            style
+        } else {
+            ButtonStyle::Link
+        };
+        let (steps, deletion) = advice.split_off_deletion();
+        let mut sentences = text![steps, "."];
         let suggests_recover = advice
             .parts()
             .any(|part| matches!(part, Part::Do(Remedy::Recover(_))));
-        let mut sentences = text![advice, "."];
         if suggests_recover && self.functions.is_some() && !self.can_recover() {
             sentences.push(text![
                 " To recover from this page, set the `Recover` stack parameter to `on` (",
@@ -64,7 +78,12 @@ impl ViewContext {
                 ")."
             ]);
         }
-        self.render_message(&sentences)
+        html! {
+            (self.render_message_with(&sentences, |span| self.render_button(span, style)))
+            @if let Some(deletion) = &deletion {
+                details { summary { "Was the cluster deleted?" } (self.render_message(deletion)) }
+            }
+        }
     }
 
     /// Returns a copyable command for the part. Adds the region to a CLI command, because the
@@ -82,11 +101,11 @@ impl ViewContext {
         Some(copyable)
     }
 
-    fn button_for(&self, part: &Part) -> Option<Markup> {
+    fn button_for(&self, part: &Part, style: ButtonStyle) -> Option<Markup> {
         let called = self.functions.as_ref()?.called;
         match part {
             Part::Do(Remedy::Recover(flags)) if self.can_recover() => {
-                Some(self.plan_recovery_button(flags, ButtonStyle::Link))
+                Some(self.plan_recovery_button(flags, style))
             }
             Part::Do(Remedy::PlanAgain(extra)) if called == ViewFunction::Plan => {
                 self.added_fields_button(extra)
@@ -94,7 +113,7 @@ impl ViewContext {
             Part::Do(Remedy::Again(extra) | Remedy::PlanAgain(extra)) => {
                 self.replan_button(extra, ButtonStyle::Link)
             }
-            Part::Do(Remedy::Send(request)) => self.request_button(request),
+            Part::Do(Remedy::Send(request)) => self.request_button(request, style),
             _ => None,
         }
     }
@@ -111,11 +130,14 @@ impl ViewContext {
     }
 
     /// Renders a button for the request, or returns `None` if its function has no view for it.
-    fn request_button(&self, request: &Request) -> Option<Markup> {
+    fn request_button(&self, request: &Request, style: ButtonStyle) -> Option<Markup> {
         let (function, label) = match request {
             Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
             Request::Restore(event) => match event.mode? {
-                Mode::Plan => (ViewFunction::Plan, "Plan a manual restore"),
+                Mode::Plan => {
+                    let (payload, label) = (to_payload(event), plan_label(event));
+                    return Some(self.call_button(ViewFunction::Plan, &payload, style, &label));
+                }
                 Mode::Apply if event.parts().iter().any(|part| part.stage > Some(1)) => {
                     (ViewFunction::Restore, "Next stage")
                 }
@@ -126,11 +148,7 @@ impl ViewContext {
                         event.etcd_cluster.as_ref()?,
                         None,
                     );
-                    return Some(self.open_button(
-                        &view,
-                        ButtonStyle::Link,
-                        "Show the etcd cluster",
-                    ));
+                    return Some(self.open_button(&view, style, "Show the etcd cluster"));
                 }
                 Mode::Apply => return None,
             },
@@ -138,12 +156,21 @@ impl ViewContext {
         };
         let event = Value::Object(request.fields().0);
         let confirm = confirmation::retry_prompt(function, &event);
-        Some(self.button(
-            function,
-            &event,
-            ButtonStyle::Link,
-            label,
-            confirm.as_deref(),
-        ))
+        Some(self.button(function, &event, style, label, confirm.as_deref()))
     }
+}
+
+/// Labels a plan by what it adds, so that it differs from the button that led to it, and from the
+/// other answer to a question.
+fn plan_label(event: &Event) -> String {
+    let time = event.recovery_point.as_ref().or(event.at.as_ref());
+    let Some(time) = time.and_then(|time| time.parse().ok()) else {
+        return "Plan a manual restore".to_owned();
+    };
+    let kind = if event.replace == Some(true) {
+        "rollback"
+    } else {
+        "restore"
+    };
+    format!("Plan a {kind} to {}", format_utc(time))
 }

@@ -1,6 +1,7 @@
 //! The view of one etcd cluster: its problems, the progress of a restore, its members, and its
 //! recovery points as a timeline and as a list.
 
+use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::warning::Warning;
 use maud::{Markup, html};
 
@@ -50,12 +51,13 @@ pub fn render_etcd_cluster(
         );
     };
     let view_event = etcd_cluster_event(&details.health.etcd_cluster);
-    let title = html! { "etcd " (details.health.etcd_cluster.name) " of " (details.health.etcd_cluster.cluster) };
+    let title = html! { (etcd_clusters_at_start([&details.health.etcd_cluster.name])) " of " (details.health.etcd_cluster.cluster) };
     let check = readiness::button(viewer, Some(details.health.etcd_cluster.cluster.as_str()));
     let actions = html! { (viewer.refresh_button(&view_event)) (check) (viewer.home_button()) };
     let body = html! {
         (render_state(viewer, details))
-        @for restore in &details.health.restores { (render_interrupted_restore(viewer, restore)) }
+        @let style = ButtonStyle::primary_if(details.health.restores.len() == 1);
+        @for restore in &details.health.restores { (render_interrupted_restore(viewer, restore, style)) }
         @if let Some(recovery) = &details.health.last_recovery {
             // During a new outage, showing a finished recovery would suggest that all is well, so
             // show it only if it can still be undone.
@@ -82,11 +84,15 @@ fn render_state(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
 
 /// Renders the button that resumes an interrupted restore. The button plans the restore again,
 /// because the volumes' tags do not store the original `apply` event.
-fn render_interrupted_restore(viewer: &ViewContext, restore: &UnfinishedRestore) -> Markup {
+fn render_interrupted_restore(
+    viewer: &ViewContext,
+    restore: &UnfinishedRestore,
+    style: ButtonStyle,
+) -> Markup {
     html! {
         @if let (None, Some(event)) = (&restore.next.second_stage, &restore.plan_again) {
             div class="actions" {
-                (viewer.call_button(ViewFunction::Plan, &to_payload(event), ButtonStyle::Primary, "Continue"))
+                (viewer.call_button(ViewFunction::Plan, &to_payload(event), style, "Continue"))
                 span class="soft" { "Shows the plan of restore " (sanitize(&restore.id)) " again." }
             }
         }
@@ -111,17 +117,21 @@ fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> M
 }
 
 fn render_members(members: &[MemberHealth]) -> Markup {
+    let same_problem =
+        members.chunk_by(|left, right| left.problem.is_some() && left.problem == right.problem);
     let rows = html! {
-        @for member in members {
+        @for group in same_problem { @for (index, member) in group.iter().enumerate() {
             tr {
                 td { (member.member.as_ref().map_or("unreadable", Member::as_str)) }
                 td class="id" { (member.volume.as_ref().map_or("none", |volume| volume.as_str())) }
                 td { (member.zone.as_ref().map_or("", |zone| zone.as_str())) }
-                td class="long" {
-                    @match &member.problem { Some(problem) => span class="warn" { (render_text(problem)) }, None => "has its volume" }
+                @if index == 0 {
+                    td class="long" rowspan=(group.len()) {
+                        @match &member.problem { Some(problem) => span class="warn" { (render_text(problem)) }, None => "has its volume" }
+                    }
                 }
             }
-        }
+        } }
     };
     table("Members", &["Member", "Volume", "Zone", "State"], &rows)
 }

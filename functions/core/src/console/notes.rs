@@ -1,6 +1,6 @@
 //! Lists of warnings and untrusted snapshots, shared by several views.
 
-use etcd_backup_contract::warning::{Warning, dedup_warnings};
+use etcd_backup_contract::warning::{Warning, merge_warnings};
 use maud::{Markup, html};
 
 use super::formatting::{count, format_time, render_text};
@@ -11,7 +11,7 @@ use crate::status::UntrustedSnapshotDetails;
 const MAX_WARNINGS: usize = 10;
 
 pub(crate) fn render_warnings(viewer: &ViewContext, warnings: &[Warning]) -> Markup {
-    let warnings = dedup_warnings(warnings);
+    let warnings = merge_warnings(warnings);
     html! {
         @if !warnings.is_empty() {
             h3 { "Warnings" }

@@ -17,7 +17,7 @@ use super::steps;
 use super::timeline::render_last_day;
 use super::view::ViewContext;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::status::{Assessment, EtcdClusterDetails, MemberHealth};
+use crate::status::{Assessment, EtcdClusterDetails, HealthReport, MemberHealth};
 
 /// Maximum number of etcd clusters to show. Healthy ones are sorted last.
 const MAX_ROWS: usize = 40;
@@ -48,7 +48,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
     let body = html! {
         @if total > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
         @if matching.is_empty() && copied.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
-        ul class="rows" { @for details in matching.iter().take(MAX_ROWS) { (render_row(viewer, details)) } }
+        ul class="rows" { (render_rows(viewer, &matching[..matching.len().min(MAX_ROWS)])) }
         @if matching.len() > MAX_ROWS {
             p { (count(matching.len() - MAX_ROWS, "more etcd cluster")) " not shown: those that need the least attention. Find one by its name." }
         }
@@ -118,7 +118,31 @@ fn no_results_message(query: &str, only_cluster: Option<&str>) -> String {
     }
 }
 
-fn render_row(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
+/// Renders a row for each etcd cluster. Advice that several share follows the last of them.
+fn render_rows(viewer: &ViewContext, all: &[&EtcdClusterDetails]) -> Markup {
+    let mut rows = Vec::new();
+    let groups = all.chunk_by(|left, right| steps::share_first_step(&left.health, &right.health));
+    for (index, group) in groups.enumerate() {
+        let reports: Vec<&HealthReport> = group.iter().map(|it| &it.health).collect();
+        let is_most_urgent = index == 0;
+        for (position, details) in group.iter().enumerate() {
+            let health = &details.health;
+            let has_steps = health.need.requires_action() || health.has_closing_steps;
+            let advice = (has_steps && position + 1 == group.len())
+                .then(|| steps::render_first(viewer, &reports, is_most_urgent));
+            let button = steps::button(viewer, health, is_most_urgent && position == 0);
+            rows.push(render_row(viewer, details, button, advice));
+        }
+    }
+    html! { @for row in rows { (row) } }
+}
+
+fn render_row(
+    viewer: &ViewContext,
+    details: &EtcdClusterDetails,
+    button: Option<Markup>,
+    advice: Option<Markup>,
+) -> Markup {
     html! {
         li {
             div {
@@ -132,8 +156,8 @@ fn render_row(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
                 div { dt { "Members" } dd class="chips" { @for member in &details.health.members { (render_member_chip(member)) } } }
             }
             div { p class="soft" { "Last 24 hours" } (render_last_day(&details.points, viewer.now)) }
-            div class="actions" { (steps::button(viewer, &details.health).unwrap_or_default()) }
-            @if details.health.need.requires_action() || details.health.has_closing_steps { div class="advice" { (steps::render_first(viewer, &details.health)) } }
+            div class="actions" { (button.unwrap_or_default()) }
+            @if let Some(advice) = advice { div class="advice" { (advice) } }
             // Hide the last recovery while there is a new urgent problem.
             @if !details.health.need.is_urgent() {
                 @if let Some(recovery) = &details.health.last_recovery { (recorded::render_if_recent(viewer, recovery)) }

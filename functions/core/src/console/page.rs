@@ -23,6 +23,10 @@ pub(crate) fn render_page(
     body: &Markup,
 ) -> String {
     let rendered = render_layout(viewer, view_event, title, actions, body);
+    debug_assert!(
+        rendered.matches(r#"class="btn primary""#).count() <= 1,
+        "a page should have at most one prominent button: {rendered}"
+    );
     if rendered.len() <= MAX_VIEW_BYTES {
         return rendered;
     }

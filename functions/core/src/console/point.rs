@@ -91,7 +91,10 @@ fn render_summary(point: &PointDetails) -> Markup {
     let badge = Badge::for_point(&point.listed);
     html! {
         (badge.render())
-        p { (badge.description()) @if let Some(flaw) = &point.listed.flaw { " Why: " (flaw) "." } }
+        // The startup order says the same as these badges, with the members' names.
+        @if !matches!(badge, Badge::Verified | Badge::TwoStage) {
+            p { (badge.description()) @if let Some(flaw) = &point.listed.flaw { " Why: " (flaw) "." } }
+        }
         // Points with any other badge get no startup order, because the badge already explains why
         // they cannot be fully restored.
         @if matches!(badge, Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified | Badge::Inconsistent) {
@@ -121,7 +124,7 @@ fn render_actions(
     html! {
         div class="actions" {
             (viewer.confirm_button(ViewFunction::Verify, &event, ButtonStyle::Normal, "Verify now", VERIFY_PROMPT))
-            (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Primary, "Plan a manual restore"))
+            (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Normal, "Plan a manual restore"))
             @if is_restorable && viewer.can_recover() {
                 (viewer.call_button(ViewFunction::Recover, &roll_back, ButtonStyle::Normal, "Roll back to this point"))
             }

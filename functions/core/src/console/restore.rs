@@ -1,8 +1,8 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
-use etcd_backup_contract::error::RefusalKind;
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::{etcd_clusters, etcd_clusters_at_start, format_list};
 use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, NextAction, Outcome, ResolvedRequest, RestoreResult, StepName,
     StepReport, StepState, Tone,
@@ -82,7 +82,7 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
         (part.recovery_point, &part.source_region) == (result.recovery_point, &result.source_region)
     });
     let title = html! {
-        (title(result)) " etcd " (result.etcd_cluster_names()) " of " (result.cluster)
+        (title(result)) " " (etcd_clusters(result.parts().map(|part| &part.etcd_cluster))) " of " (result.cluster)
         @if has_one_source {
             @if let Some(point) = result.recovery_point { " to " (format_time(point)) }
             @if let Some(region) = &result.source_region { " from " (region) }
@@ -97,11 +97,11 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
     let body = html! {
         (banner)
         (render_state(viewer, result))
-        @for diagnosis in result.parts().filter_map(|part| part.diagnosis.as_ref()) { p { (diagnosis) } }
+        @if let Some(diagnosis) = result.describe_diagnosis() { p { (diagnosis) } }
         // Show warnings above the buttons, since they may be a reason not to proceed.
         (render_warnings(viewer, &result.warnings))
         @if let NextAction::Suggestion(advice) = result.next_action() {
-            div class="box" { (viewer.render_advice(advice)) }
+            div class="box" { (viewer.render_advice_as(advice, suggestion_style(result))) }
         }
         @if !result.refusals.is_empty() { (render_refusals(viewer, result)) }
         @for part in result.parts() { (render_members(part, result.outcome)) }
@@ -117,6 +117,17 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
         (render_function_steps(result))
     };
     render_page(viewer, &view_event, &title, &back, &body)
+}
+
+/// Advice against a rollback is recommended even if the cluster is healthy.
+fn suggestion_style(result: &RestoreResult) -> ButtonStyle {
+    ButtonStyle::primary_if(result.discouraged || !result.is_healthy_rollback())
+}
+
+/// Returns the style of the button to which the steps lead.
+fn steps_style(result: &RestoreResult) -> ButtonStyle {
+    let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
+    ButtonStyle::primary_if(follows_steps && !result.is_healthy_rollback())
 }
 
 fn title(result: &RestoreResult) -> &'static str {
@@ -172,15 +183,11 @@ fn render_acceptance(acceptance: &Acceptance, outcome: Outcome) -> Markup {
 }
 
 fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
-    let style = match result.next_action() {
-        NextAction::Steps(_) => ButtonStyle::Primary,
-        _ => ButtonStyle::Normal,
-    };
     html! {
         h3 { "What blocks the restore" }
-        ul class="notes" { @for refusal in &result.refusals { li { (viewer.render_message(&refusal.message)) } } }
+        ul class="notes" { @for refusal in Refusal::merge(&result.refusals) { li { (viewer.render_message(&refusal.message)) } } }
         div class="actions" {
-            (viewer.retry_button("Plan again", style))
+            (viewer.retry_button("Plan again", steps_style(result)))
             (replace_button(viewer, result))
         }
     }
@@ -221,7 +228,7 @@ fn buttons(viewer: &ViewContext, result: &RestoreResult) -> ChecklistButtons {
         viewer.confirm_button(
             ViewFunction::Restore,
             &to_payload(event),
-            ButtonStyle::Primary,
+            steps_style(result),
             label,
             prompt,
         )
@@ -296,7 +303,7 @@ fn render_function_steps(result: &RestoreResult) -> Markup {
         details {
             summary { "What the function does, step by step" }
             @for part in result.parts() {
-                @if !result.also.is_empty() { p { "etcd " (part.etcd_cluster) } }
+                @if !result.also.is_empty() { p { (etcd_clusters_at_start([&part.etcd_cluster])) } }
                 ul class="notes" { @for step in &part.steps { li { (render_step_report(step)) } } }
             }
         }

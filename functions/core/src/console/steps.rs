@@ -1,62 +1,69 @@
 //! Shows the headline and the steps of `status`. The dashboard has no advice of its own.
 
-use etcd_backup_contract::advice::{Request, Step, Text};
+use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::summary::single_suggested_recovery;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, etcd_cluster_event};
 use super::recovery::recorded;
 use super::view::ViewContext;
-use crate::model::point::advice::manual_restore_advice;
 use crate::status::HealthReport;
 
-/// Renders the headline and the first step.
-pub(super) fn render_first(viewer: &ViewContext, health: &HealthReport) -> Markup {
-    html! {
-        (headline(viewer, health))
-        @if let Some(step) = health.steps.first() {
-            p { (viewer.render_advice(&step.what)) }
-            @if let Some(advice) = manual_restore(viewer, step) { p { (viewer.render_advice(&advice)) } }
-        }
-    }
+/// Returns whether the overview can advise on both etcd clusters at once.
+pub(super) fn share_first_step(left: &HealthReport, right: &HealthReport) -> bool {
+    let [first, other] = [left, right].map(|it| it.steps.first().map(|step| &step.what));
+    left.etcd_cluster.cluster == right.etcd_cluster.cluster
+        && left.diagnosis() == right.diagnosis()
+        && first == other
 }
 
-/// Returns the manual alternative from a step's details, if the step suggests a recovery that this
-/// stack cannot run.
-fn manual_restore(viewer: &ViewContext, step: &Step) -> Option<Text> {
-    if viewer.functions.as_ref()?.has_recover {
-        return None;
+/// Renders the headline and the first step that these etcd clusters share. Only the overview's first
+/// row `is_most_urgent`.
+pub(super) fn render_first(
+    viewer: &ViewContext,
+    group: &[&HealthReport],
+    is_most_urgent: bool,
+) -> Markup {
+    let health = group[0];
+    let names: Vec<&str> = group
+        .iter()
+        .map(|it| it.etcd_cluster.name.as_str())
+        .collect();
+    let headline = health
+        .diagnosis()
+        .headline(health.etcd_cluster.cluster.as_str(), &names);
+    let is_prominent = is_most_urgent && offers_restore(health) && !viewer.can_recover();
+    html! {
+        (render_headline(viewer, health, &headline))
+        @if let Some(step) = health.steps.first() { div { (render_what(viewer, step, is_prominent)) } }
     }
-    single_suggested_recovery([&step.what])?;
-    let plan = step
-        .details
-        .requests()
-        .find(|request| matches!(request, Request::Restore(_)))?;
-    Some(manual_restore_advice(plan.clone()))
 }
 
 /// Renders an etcd cluster's button in the overview. If the first step is just to run a recovery,
 /// the button plans that recovery. Otherwise it opens the view that lists all steps.
-pub(super) fn button(viewer: &ViewContext, health: &HealthReport) -> Option<Markup> {
+pub(super) fn button(
+    viewer: &ViewContext,
+    health: &HealthReport,
+    is_most_urgent: bool,
+) -> Option<Markup> {
     let step = health.steps.first()?;
     if viewer.can_recover()
         && is_single_action(step)
         && let Some(recovery) = single_suggested_recovery([&step.what])
         && !recovery.undo
     {
-        return Some(viewer.plan_recovery_button(recovery, ButtonStyle::Primary));
+        return Some(
+            viewer.plan_recovery_button(recovery, ButtonStyle::primary_if(is_most_urgent)),
+        );
     }
     if health.steps.len() == 1 && step.details.is_empty() {
         return None;
     }
-    let style = if health.need.is_urgent() {
-        ButtonStyle::Primary
-    } else {
-        ButtonStyle::Normal
-    };
+    let is_recommended = is_most_urgent && health.need.is_urgent() && !offers_restore(health);
     Some(viewer.open_button(
         &etcd_cluster_event(&health.etcd_cluster),
-        style,
+        ButtonStyle::primary_if(is_recommended),
         "All steps",
     ))
 }
@@ -67,23 +74,37 @@ fn is_single_action(step: &Step) -> bool {
     step.what.parts().count() == 1
 }
 
+/// Returns whether the first step is just to plan a restore or a recovery.
+fn offers_restore(health: &HealthReport) -> bool {
+    health.need == Need::Restore && health.steps.first().is_some_and(is_single_action)
+}
+
 pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup {
     html! {
-        (headline(viewer, health))
+        (render_headline(viewer, health, &health.headline()))
         ol class="next" {
-            @for step in &health.steps {
+            @for (index, step) in health.steps.iter().enumerate() {
                 li {
-                    p { (viewer.render_advice(&step.what)) }
-                    @if !step.details.is_empty() { p class="more" { (viewer.render_advice(&step.details)) } }
+                    div { (render_what(viewer, step, index == 0 && offers_restore(health))) }
+                    @if !step.details.is_empty() { div class="more" { (viewer.render_advice(&step.details)) } }
                 }
             }
         }
     }
 }
 
-fn headline(viewer: &ViewContext, health: &HealthReport) -> Markup {
+fn render_what(viewer: &ViewContext, step: &Step, is_prominent: bool) -> Markup {
+    let style = if is_prominent {
+        ButtonStyle::Primary
+    } else {
+        ButtonStyle::Link
+    };
+    viewer.render_advice_as(&step.what, style)
+}
+
+fn render_headline(viewer: &ViewContext, health: &HealthReport, headline: &str) -> Markup {
     html! {
-        p { strong { (health.headline()) } }
+        p { strong { (headline) } }
         (recorded::render_progress(viewer, health).unwrap_or_default())
     }
 }

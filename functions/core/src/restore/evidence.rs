@@ -96,11 +96,10 @@ impl<'a> ClusterEvidence<'a> {
         }
     }
 
-    /// Returns the diagnosis of the etcd cluster to restore, and those of the others.
-    pub(crate) fn diagnose(&self) -> (EtcdClusterDiagnosis<'_>, Vec<EtcdClusterDiagnosis<'_>>) {
+    /// Returns the diagnosis of the etcd cluster to restore, which depends on the others.
+    pub(crate) fn diagnose(&self) -> EtcdClusterDiagnosis<'_> {
         let all = std::iter::once(&self.own).chain(&self.others);
-        let mut others = diagnose(all.map(|evidence| (&evidence.health, evidence.lifecycle)));
-        (others.remove(0), others)
+        diagnose(all.map(|evidence| (&evidence.health, evidence.lifecycle))).remove(0)
     }
 }
 

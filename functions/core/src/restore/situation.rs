@@ -46,8 +46,6 @@ pub(crate) struct Situation<'a> {
     /// `None` where health does not matter: for an inspection, or once any restore of this etcd
     /// cluster has started.
     pub diagnosis: Option<EtcdClusterDiagnosis<'a>>,
-    /// The diagnoses of `evidence.others`.
-    pub others: Vec<EtcdClusterDiagnosis<'a>>,
     /// The zones to which the request moves members.
     pub zones: BTreeMap<Member, Zone>,
     pub settings: &'a RestoreSettings,
@@ -65,7 +63,7 @@ impl<'a> Situation<'a> {
         now: Timestamp,
     ) -> Self {
         let (request, observed) = (&*history.request, &*history.observed);
-        let (diagnosis, others) = evidence.diagnose();
+        let diagnosis = evidence.diagnose();
         let has_started = request.apply.is_some() || evidence.own.lifecycle == Lifecycle::Restoring;
         let id = &evidence.own.health.etcd_cluster;
         let members = match selection {
@@ -99,7 +97,6 @@ impl<'a> Situation<'a> {
             ),
             plan_event,
             diagnosis: (request.cut_over && !has_started).then_some(diagnosis),
-            others,
             zones: request.chosen_zones(members),
             settings,
             now,

@@ -12,10 +12,12 @@ use crate::model::inventory::state::EtcdClusterState;
 use crate::model::kops::terraform::import_advice;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::raft::quorum;
+use crate::model::restores::checks::{StartedMembers, check_etcd};
 use crate::model::restores::closing_steps::{
-    check_etcd_advice, import_volumes_step, recently_restored, remove_leases_step,
-    replace_nodes_step, restart_external_clients_step, resume_kops_step,
+    import_volumes_step, recently_restored, remove_leases_step, replace_nodes_step,
+    restart_external_clients_step, resume_kops_step,
 };
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
 /// Returns the steps to append to the report's. There are none while the etcd cluster needs
@@ -25,6 +27,7 @@ pub(super) fn closing_steps(
     state: &EtcdClusterState<'_>,
     diagnosis: &EtcdClusterDiagnosis<'_>,
     siblings: &[&EtcdClusterDiagnosis<'_>],
+    backups: &[ManagedSnapshot],
     now: Timestamp,
 ) -> Vec<Step> {
     let is_stopped = matches!(report.need, Need::Start | Need::Attach);
@@ -63,16 +66,27 @@ pub(super) fn closing_steps(
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
     let mut steps = Vec::new();
     if is_running && diagnosis.nodes.has_detached_restored_volume() {
-        steps.push(check_store_step());
+        steps.extend(check_store_step(&id.cluster, diagnosis.health.layout));
         steps.push(Step::new(
             "Start any control-plane node that is still stopped",
         ));
     }
+    let mut all: Vec<_> = siblings
+        .iter()
+        .chain([&diagnosis])
+        .map(|it| it.health)
+        .collect();
+    all.retain(|health| !recently_restored(&health.member_list, now).is_empty());
+    all.sort_by_key(|health| health.etcd_cluster.main_first());
+    let started: Vec<_> = all
+        .iter()
+        .map(|it| StartedMembers::with_volumes(it, backups))
+        .collect();
     steps.push(Step::new(text![
         "The volumes were restored at ",
         format_utc(created),
         ". Skip any of the following steps that you have done since. ",
-        check_etcd_advice(etcdctl, id.name.as_str())
+        check_etcd(etcdctl, &started)
     ]));
     if restored.len() >= quorum(report.member_count) {
         steps.push(replace_nodes_step(

@@ -227,8 +227,8 @@ fn missing_group_warning(listing: &Ec2Listing, state: &EtcdClusterState<'_>) -> 
         return None;
     }
     let message = text![
-        "{etcd_cluster} has too few attached volumes, and an Auto Scaling group is missing. If no \
-         node is starting: ",
+        "{etcd_cluster} has too few attached volumes, and an Auto Scaling group is missing. \
+         Unless a node is starting or you failed over: ",
         commands::kops("update", cluster, &["--yes"])
     ];
     Some(etcd_cluster.warning(WarningType::GroupsUnknown, message))

@@ -6,7 +6,7 @@ use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::dedup_warnings;
+use etcd_backup_contract::warning::merge_warnings;
 use jiff::{SignedDuration, Timestamp};
 
 use super::after_restore::closing_steps;
@@ -128,6 +128,7 @@ impl<'a> HealthAssessor<'a> {
         let mut standby =
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
         standby.retain(|standby| standby.is_failing_over || standby.has_local_data);
+        let backups = &self.listing.snapshots.trusted;
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
@@ -136,10 +137,10 @@ impl<'a> HealthAssessor<'a> {
             on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
             let mut siblings = on_nodes.clone();
             siblings.retain(|(other, _)| other.etcd_cluster != state.etcd_cluster);
-            let obstacles = StageObstacles::find(&on_nodes, state, &self.restores);
+            let obstacles = StageObstacles::find(&on_nodes, state, &self.restores, backups);
             report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, &obstacles);
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
-            let closing = closing_steps(&report, state, diagnosis, &siblings, self.now);
+            let closing = closing_steps(&report, state, diagnosis, &siblings, backups, self.now);
             report.has_closing_steps = !closing.is_empty();
             // A backup can wait, and is of no use while the nodes are stopped.
             let index = if report.need.is_urgent() {
@@ -475,9 +476,9 @@ fn describe_findings<'s>(
     if warnings.is_empty() {
         return None;
     }
-    let messages = dedup_warnings(&warnings)
+    let messages = merge_warnings(&warnings)
         .into_iter()
-        .map(|warning| warning.message.clone());
+        .map(|warning| warning.message);
     Some(Text::join(messages, "; "))
 }
 

@@ -117,7 +117,8 @@ impl HealthReport {
 
     pub(crate) fn headline(&self) -> String {
         let EtcdClusterId { cluster, name } = &self.etcd_cluster;
-        self.diagnosis().headline(cluster.as_str(), name.as_str())
+        self.diagnosis()
+            .headline(cluster.as_str(), &[name.as_str()])
     }
 }
 

@@ -15,14 +15,19 @@ use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::advice::{
     accept_members, back_up_and_verify, verify_event, verify_newest,
 };
+use crate::model::restores::checks::{StartedMembers, check_members};
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
-/// The etcd clusters that stand in the way of a restore's second stage.
+/// What stands in the way of a restore's second stage.
 pub(super) struct StageObstacles<'a> {
-    /// Another one that lacks the volumes to start.
+    /// Another etcd cluster that lacks the volumes to start.
     unready: Option<&'a EtcdClusterId>,
     /// The step that replaces it, if the first stage has lost the restored data.
     start_over: Option<Step>,
+    /// The members that must be healthy first.
+    first_stages: Vec<StartedMembers>,
+    store_check: Option<Step>,
 }
 
 impl<'a> StageObstacles<'a> {
@@ -31,7 +36,17 @@ impl<'a> StageObstacles<'a> {
         on_nodes: &[(&'a EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
         own: &EtcdClusterState<'_>,
         restores: &RestoreIndex<'_>,
+        backups: &[ManagedSnapshot],
     ) -> Self {
+        let restoring = on_nodes.iter().map(|(_, diagnosis)| diagnosis);
+        let mut restoring: Vec<_> = restoring
+            .filter(|it| it.need == Some(Need::FinishRestore))
+            .map(|it| it.health)
+            .collect();
+        restoring.sort_by_key(|health| health.etcd_cluster.main_first());
+        let first_stages = restoring
+            .iter()
+            .map(|it| StartedMembers::with_volumes(it, backups));
         let unready = on_nodes.iter().find(|(state, diagnosis)| {
             state.etcd_cluster != own.etcd_cluster
                 && (diagnosis.need == Some(Need::Restore) || state.has_interrupted_restore())
@@ -39,6 +54,8 @@ impl<'a> StageObstacles<'a> {
         let states = on_nodes.iter().map(|(state, _)| state);
         let replaced = states.filter(|state| state.lineage().unaccepted_replacement().is_some());
         Self {
+            first_stages: first_stages.filter(|it| !it.members.is_empty()).collect(),
+            store_check: check_store_step(&own.etcd_cluster.cluster, own.health.layout),
             unready: unready.map(|(state, _)| &state.etcd_cluster),
             start_over: restores.start_over_step(own, replaced.map(|state| &state.etcd_cluster)),
         }
@@ -147,23 +164,15 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
             continue;
         }
         let id = printable::value(&restore.id);
-        let advice = restore.next.clone().advice(restore.waiting.keys());
-        let mut details = text!["Restore {id} is not finished: ", advice];
-        if restore.next.second_stage.is_some() {
-            let check = health
-                .etcdctl
-                .health_instructions(&health.etcd_cluster.name);
-            details = text![
-                check_store_step().what,
-                ". Start any node that is stopped. Then check the members' health, ",
-                check,
-                ". ",
-                details
-            ];
-            if let Some(other) = obstacles.unready {
-                details = text!["Do not start any node until {other} is restored. ", details];
-            }
+        let mut before = Vec::new();
+        if let Some(other) = obstacles.unready {
+            before.push(text!["Do not start any node until {other} is restored"]);
         }
+        before.extend(obstacles.store_check.iter().map(Step::full_text));
+        before.push("Start any node that is stopped".into());
+        before.push(check_members(health.etcdctl, &obstacles.first_stages));
+        let advice = restore.next.clone().advice(restore.waiting.keys(), before);
+        let details = text!["Restore {id} is not finished: ", advice];
         steps.push(Step::new("Finish the restore, or undo it").with_details(details));
     }
     for restore in &health.finished {

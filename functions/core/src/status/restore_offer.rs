@@ -17,7 +17,8 @@ const PAUSE_KOPS: &str = "Do not run `kops update` or `kops reconcile`: they cre
 /// The ways to restore an etcd cluster, together with the others on its nodes that need it.
 pub(super) struct RestoreOffer {
     plan: Event,
-    is_plan_first: bool,
+    is_recover_off: bool,
+    may_recovery_keep_more: bool,
 }
 
 impl RestoreOffer {
@@ -35,16 +36,22 @@ impl RestoreOffer {
         let restorable = lost_too
             .clone()
             .filter(|(state, _)| state.newest_complete().is_some());
-        // Whether another etcd cluster's volumes may be replaced is for the plan to say.
-        let others = restorable.map(|(state, _)| state.etcd_cluster.event(Mode::Plan));
-        let plan = Event {
-            replace: (!own.health.member_list.volumes.is_empty()).then_some(true),
-            ..id.event(Mode::Plan)
-        };
+        let mut parts: Vec<_> = restorable.map(|(_, other)| *other).chain([own]).collect();
+        parts.sort_by_key(|part| part.health.etcd_cluster.main_first());
+        let plans = parts.iter().map(|part| {
+            // Whether another etcd cluster's newer data may be discarded is for the plan to say.
+            let may_replace = part.health.etcd_cluster == *id || !may_recovery_keep_more(part);
+            let has_volumes = !part.health.member_list.volumes.is_empty();
+            Event {
+                replace: (has_volumes && may_replace).then_some(true),
+                ..part.health.etcd_cluster.event(Mode::Plan)
+            }
+        });
         let mut lost = lost_too.map(|(_, other)| *other).chain([own]);
         Self {
-            plan: plan.with_parts(others),
-            is_plan_first: is_recover_off && !lost.any(may_recovery_keep_more),
+            plan: Event::join(plans).unwrap_or_default(),
+            is_recover_off,
+            may_recovery_keep_more: lost.any(may_recovery_keep_more),
         }
     }
 
@@ -56,10 +63,10 @@ impl RestoreOffer {
             .map(|event| text![Precondition::DeletedOnPurpose, ", ", event]);
         // Do not print the accept-deletion command last, because it silences the alarm.
         let details = |other: Text| Text::from_steps(accept_deletion.into_iter().chain([other]));
-        if self.is_plan_first {
+        if self.is_recover_off && !self.may_recovery_keep_more {
             let plan = text!["To plan a restore, ", Remedy::send(self.plan.clone())];
             let step = Step::new(Text::from_steps([PAUSE_KOPS.into(), plan]));
-            return step.with_details(details(text!["To automate it instead, ", recover]));
+            return step.with_details(details(text!["To automate the restore instead, ", recover]));
         }
         let mut summary = text!["{PAUSE_KOPS}. To review a recovery plan, ", recover];
         if health.finding == Some(FindingKind::UnreadVolumes) {
@@ -78,7 +85,12 @@ impl RestoreOffer {
                 summary
             ];
         }
-        Step::new(summary).with_details(details(manual_restore_advice(self.plan.clone().into())))
+        let manual = manual_restore_advice(self.plan.clone().into());
+        if self.is_recover_off {
+            // The step itself must have a way that works as deployed.
+            return Step::new(Text::from_steps([summary, details(manual)]));
+        }
+        Step::new(summary).with_details(details(manual))
     }
 }
 

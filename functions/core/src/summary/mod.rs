@@ -2,5 +2,7 @@
 
 mod events;
 pub mod restore;
+#[cfg(test)]
+pub(crate) mod rules;
 pub mod status;
 pub mod verify;

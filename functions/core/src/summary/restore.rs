@@ -1,6 +1,6 @@
 //! The summary of a plan, an apply and an undo.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Text};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Text, merge_messages};
 use etcd_backup_contract::restore::{
     Event, Mode, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
 };
@@ -35,11 +35,7 @@ const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
 ];
 
 /// The gist of each other warning that may be a reason not to apply a plan.
-const CAUTIONS: [(WarningType, &str); 6] = [
-    (
-        WarningType::DataReplaced,
-        "Earlier points may have different data.",
-    ),
+const CAUTIONS: [(WarningType, &str); 5] = [
     (
         WarningType::MembersContradict,
         "A restored member's database has diverged.",
@@ -50,11 +46,11 @@ const CAUTIONS: [(WarningType, &str); 6] = [
     ),
     (
         WarningType::NoProgress,
-        "etcd has stopped writing, which a restore will not fix.",
+        "A restore will not fix stalled writes.",
     ),
     (
         WarningType::VotersMissing,
-        "etcd is missing voters, so it may not elect a leader.",
+        "Without its missing voters, etcd may not elect a leader.",
     ),
     (
         WarningType::VolumeTagsUnclear,
@@ -106,7 +102,7 @@ fn summarize_plan(
 
     let mut urgent = Vec::from_iter(time_caution);
     urgent.extend(gists(result, &URGENT_CAUTIONS));
-    urgent.extend(of_each_part(result, |part| {
+    urgent.extend(result.of_each_part(|part| {
         let highlights = &part.highlights;
         let reasons = [&highlights.other_history, &highlights.split_zones];
         reasons.into_iter().flatten().cloned().collect()
@@ -120,38 +116,14 @@ fn summarize_plan(
     };
     let mut shown = Vec::new();
     add_fitting(&mut shown, urgent);
-    shown.extend(of_each_part(result, |part| {
-        Vec::from_iter(lost_data(result, part))
-    }));
+    shown.extend(lost_data(result));
+    add_fitting(&mut shown, Vec::from_iter(result.describe_dry_run()));
     add_fitting(&mut shown, lesser_cautions(result));
-    let states = result
-        .parts()
-        .filter_map(|part| part.highlights.state.as_deref());
-    let state = Some(states.collect::<Vec<_>>().join(" "));
-    let state = state.filter(|state| !state.is_empty() && fits(&shown, state));
+    let state = result.describe_states().filter(|state| fits(&shown, state));
     for sentence in state.iter().chain(&shown) {
         summary = summary.with_sentence(sentence);
     }
     finish(summary, result)
-}
-
-/// Returns each part's sentences. In a joint plan, one that does not hold for all parts names its own.
-fn of_each_part(
-    result: &RestoreResult,
-    sentences_of: impl Fn(&RestoreResult) -> Vec<String>,
-) -> Vec<String> {
-    let all: Vec<Vec<String>> = result.parts().map(sentences_of).collect();
-    let mut distinct = Vec::new();
-    for (part, sentences) in result.parts().zip(&all) {
-        for sentence in sentences {
-            if !all.iter().all(|other| other.contains(sentence)) {
-                distinct.push(format!("For {}: {sentence}", part.etcd_cluster));
-            } else if !distinct.contains(sentence) {
-                distinct.push(sentence.clone());
-            }
-        }
-    }
-    distinct
 }
 
 /// Returns the messages about newer data on volumes that this part of the restore would discard.
@@ -182,46 +154,59 @@ fn gists(result: &RestoreResult, table: &[(WarningType, &str)]) -> Vec<String> {
     found.map(|(_, caution)| (*caution).to_owned()).collect()
 }
 
-/// Names the newest data that this part would lose: on volumes, and in a snapshot.
-fn lost_data(result: &RestoreResult, part: &RestoreResult) -> Option<String> {
-    let volume = losses(result, part).find(|loss| is_about_volume(loss));
-    let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
+/// Returns whether the suggestion already says what is wrong with this plan's data.
+fn is_about_other_data(result: &RestoreResult) -> bool {
+    result.suggests_other_data() || result.suggestion.iter().any(Text::is_question)
+}
+
+/// Names the data that the plan would lose or leave out. No limit on words applies to it.
+pub(super) fn lost_data(result: &RestoreResult) -> Vec<String> {
+    let on_volumes = result.parts().flat_map(|part| losses(result, part));
+    let on_volumes = on_volumes.filter(|loss| is_about_volume(loss));
+    let on_volumes = merge_messages(on_volumes.map(Text::first_step), |loss| loss);
+    let mut sentences: Vec<String> = on_volumes.iter().map(quote).collect();
+    if !is_about_other_data(result) {
+        sentences.extend(result.highlights.others.clone());
+    }
+    sentences.extend(result.of_each_part(|part| skipped_data(result, part)));
+    sentences
+}
+
+fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
+    let mut sentences = Vec::from_iter(part.highlights.unverified.clone());
     // A suggestion of other data says why.
-    let is_explained =
-        result.advises_against(part) || result.suggestion.iter().any(Text::is_question);
-    let skipped = part.highlights.skipped.clone().filter(|_| !is_explained);
-    let unverified = part.highlights.unverified.clone();
-    let sentences = [
-        unverified,
-        volume.map(quote),
-        skipped,
-        part.highlights.kept.clone(),
-    ]
-    .into_iter()
-    .flatten();
-    let sentences: Vec<String> = sentences.chain(kept_by_event.map(quote)).collect();
-    (!sentences.is_empty()).then(|| sentences.join(" "))
+    if !result.advises_against(part) && !result.suggestion.iter().any(Text::is_question) {
+        sentences.extend(result.describe_newer(part));
+        sentences.extend(part.highlights.skipped.clone());
+    }
+    let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
+    sentences.extend(kept_by_event.map(quote));
+    sentences
 }
 
 /// Returns the other reasons not to apply a plan, most important first.
 fn lesser_cautions(result: &RestoreResult) -> Vec<String> {
     let mut cautions = Vec::new();
-    if result.parts().all(|part| part.highlights.skipped.is_none()) {
+    let mut highlights = result.parts().map(|part| &part.highlights);
+    if highlights.all(|it| it.newer.is_none() && it.skipped.is_none()) {
         let skipped = (
             WarningType::NewerPointPassedOver,
             "Newer snapshots were skipped.",
         );
         cautions.extend(gists(result, &[skipped]));
     }
-    cautions.extend(of_each_part(result, |part| {
+    cautions.extend(result.of_each_part(|part| {
         let undos = losses(result, part).filter(|loss| offers_undo(loss));
         undos.map(quote).collect()
     }));
+    if !is_about_other_data(result) {
+        let replaced = (
+            WarningType::DataReplaced,
+            "Earlier points may have different data.",
+        );
+        cautions.extend(gists(result, &[replaced]));
+    }
     cautions.extend(gists(result, &CAUTIONS));
-    cautions.extend(of_each_part(result, |part| {
-        let volumes = losses(result, part).filter(|loss| is_about_volume(loss));
-        volumes.skip(1).map(quote).collect()
-    }));
     cautions
 }
 
@@ -291,10 +276,18 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
             "Follow `next_steps` to start the nodes. Only when the first-stage members are \
              healthy, send the event under `then` to the `restore` function.",
         ),
-        NextAction::Steps(Some(_)) => summary.with_sentence(
-            "The restore would lose all later writes. Follow `next_steps` to stop the \
-             control-plane nodes. Then send the event under `plan` to the `plan` function.",
-        ),
+        NextAction::Steps(Some(_)) => {
+            let is_joined = !result.highlights.joining.is_empty();
+            let purpose = if is_joined {
+                ", to plan them together"
+            } else {
+                ""
+            };
+            summary.with_sentence(&format!(
+                "Follow `next_steps` to stop the control-plane nodes. Then send the event under \
+                 `plan` to the `plan` function{purpose}."
+            ))
+        }
         NextAction::Steps(None) => summary.with_sentence("Follow `next_steps` in order."),
         // Each option has its own event, and a summary names at most one.
         NextAction::Decide(refusal) if refusal.message.requests().next().is_some() => {

@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::copy;
-use etcd_backup_contract::humanize::count;
+use etcd_backup_contract::humanize::{count, etcd_clusters, format_utc};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{ListResult, Mode};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
@@ -68,13 +68,9 @@ fn summarize_states(
     others: &[EtcdClusterStatus],
     list: &ListResult,
 ) -> Summary {
-    let Some(advice) = list
-        .suggestion
-        .as_ref()
-        .filter(|_| most_urgent.need == Need::Restore)
-    else {
+    if list.suggestion.is_none() || most_urgent.need != Need::Restore {
         return Summary::from_status(most_urgent, others);
-    };
+    }
     let without_plan = most_urgent.next_steps.iter().map(|step| {
         if suggested_restore([&step.what], Mode::Plan).is_some() {
             return Step::new(step.what.first_step());
@@ -85,17 +81,7 @@ fn summarize_states(
         next_steps: without_plan.collect(),
         ..most_urgent.clone()
     };
-    let planned = suggested_restore([advice], Mode::Plan)
-        .map(|plan| plan.parts())
-        .unwrap_or_default();
-    let mut others = others.to_vec();
-    others.retain(|other| {
-        other.cluster != most_urgent.cluster
-            || planned
-                .iter()
-                .all(|part| part.part_name() != other.etcd_cluster)
-    });
-    Summary::from_status(&most_urgent, &others)
+    Summary::from_status(&most_urgent, others)
 }
 
 fn with_restore_advice(
@@ -119,7 +105,7 @@ fn with_restore_advice(
             && newest.is_none_or(|newest| point.recovery_point >= newest)
     });
     if let Some(pending) = pending {
-        let time = pending.recovery_point;
+        let time = format_utc(pending.recovery_point);
         summary = summary.with_sentence(&format!("EBS is still copying recovery point {time}."));
     }
     match &list.suggestion {
@@ -128,7 +114,8 @@ fn with_restore_advice(
         ),
         Some(advice) => with_suggestion(summary, advice),
         None => summary.with_sentence(&format!(
-            "There is no usable recovery point of {etcd_cluster}."
+            "There is no usable recovery point of {}.",
+            etcd_clusters([etcd_cluster])
         )),
     }
 }

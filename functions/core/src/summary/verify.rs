@@ -1,7 +1,7 @@
 //! Summarizes `verify` responses.
 
 use etcd_backup_contract::advice::Remedy;
-use etcd_backup_contract::humanize::count;
+use etcd_backup_contract::humanize::{count, etcd_clusters, format_utc};
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::summary::Summary;
@@ -36,8 +36,8 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
         ..
     } = point;
     let snapshots = count(point.members.len(), "snapshot");
-    let details =
-        format!("Checked {snapshots} of {etcd_cluster} of {cluster} at {recovery_point}.");
+    let (name, time) = (etcd_clusters([etcd_cluster]), format_utc(*recovery_point));
+    let details = format!("Checked {snapshots} of {name} of {cluster} at {time}.");
     let worst = point.worst_verdict();
     let verdict = match worst {
         Verdict::Corrupt => "Corrupt: a member cannot start from its snapshot.",

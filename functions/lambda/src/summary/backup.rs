@@ -1,7 +1,7 @@
 //! The summary of a backup.
 
 use etcd_backup_contract::backup::{Action, BackupResult, MigrationResponse, Outcome, Response};
-use etcd_backup_contract::humanize::count;
+use etcd_backup_contract::humanize::{count, format_utc};
 use etcd_backup_contract::summary::Summary;
 
 use super::with_urgent_warnings;
@@ -25,7 +25,7 @@ fn summarize_backup(result: &BackupResult) -> Summary {
     } else {
         Summary::new(format!(
             "Backed up: recovery point {} has {} of {}.",
-            result.slot,
+            format_utc(result.slot),
             count(snapshots, "snapshot"),
             count(result.recovery_points.len(), "etcd cluster")
         ))

@@ -180,7 +180,7 @@ impl RestoreRunner<'_> {
             AllowedModes::All => {
                 let (ec2, deadline) = (&self.restore.ec2, self.run.deadline);
                 let denied = execute::dry_run_plan(plan, volumes, ec2, deadline).await;
-                plan.warnings.extend(denied);
+                plan.add_dry_run(denied);
             }
         }
     }

@@ -7,7 +7,7 @@ use anstyle::{AnsiColor, Style};
 use comfy_table::{Table, presets};
 use etcd_backup_contract::advice::{Step, Text};
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::{Warning, dedup_warnings};
+use etcd_backup_contract::warning::{Warning, merge_warnings};
 
 pub(super) use self::formatting::{
     age_string, count, describe_revision, sanitize, time_string, time_with_age,
@@ -63,7 +63,7 @@ impl Screen {
     }
 
     pub(super) fn warn<'a>(&mut self, warnings: impl IntoIterator<Item = &'a Warning>) {
-        for warning in dedup_warnings(warnings) {
+        for warning in merge_warnings(warnings) {
             self.paragraph(text!["Warning: ", &warning.message]);
         }
     }

@@ -44,9 +44,11 @@ pub(super) fn layout(text: &Text, suggester: &Suggester<'_>, number: &str) -> Ve
             continue;
         }
         paragraph.push(match span {
-            Span::Plain(_) | Span::Link(_) | Span::Precondition(_) | Span::NextStep => {
-                RenderedPart::Text(span.as_str().to_owned())
-            }
+            Span::Plain(_)
+            | Span::Link(_)
+            | Span::Subjects { .. }
+            | Span::Precondition(_)
+            | Span::NextStep => RenderedPart::Text(span.as_str().to_owned()),
             Span::Age(age) => RenderedPart::Text(age.replace(' ', NBSP)),
             Span::Part { part, .. } => suggester.render_part(part),
         });

@@ -66,6 +66,14 @@ async fn back_up(account: &LocalAccount, hours: &[String]) -> String {
     println!(
         "\n# The stack verifies each backup automatically. This demo invokes `verify` directly."
     );
+    for earlier in snapshots {
+        let event = json!({"snapshot_id": earlier.id});
+        verify
+            .function
+            .invoke(event)
+            .await
+            .expect("`verify` should succeed");
+    }
     verify.send(json!({"snapshot_id": latest})).await;
     latest
 }
@@ -90,7 +98,5 @@ async fn restore(account: &LocalAccount, cluster: &ControlPlane<'_>, snapshot: &
             .any(|group| group.nodes.iter().all(|node| node.state == "terminated"))
     })
     .await;
-    restore
-        .send_labeled("(the event under `apply`)", planned["apply"].clone())
-        .await;
+    restore.follow(&planned, "apply").await;
 }

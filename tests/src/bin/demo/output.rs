@@ -27,6 +27,18 @@ impl DemoFunction {
         self.send_labeled(&event.to_string(), event).await
     }
 
+    /// Sends the event under `key`, which the response's summary must name for this function.
+    pub(crate) async fn follow(&self, response: &Value, key: &str) -> Value {
+        let summary = response["summary"].as_str().unwrap_or_default();
+        let advice = format!("the event under `{key}` to the `{}` function", self.name);
+        assert!(
+            summary.contains(&advice),
+            "the summary should name {advice}"
+        );
+        let label = format!("(the event under `{key}`)");
+        self.send_labeled(&label, response[key].clone()).await
+    }
+
     /// Invokes the function, printing a short label instead of the event.
     pub(crate) async fn send_labeled(&self, label: &str, event: Value) -> Value {
         println!("\n> {} {label}", self.name);

@@ -22,12 +22,8 @@ pub(crate) async fn show(account: &LocalAccount, this_hour: Timestamp) {
     let outage = account.fail_next("*").in_region(REGION).always();
     outage.with_error("Unavailable", 503).await;
     let listed = plan.send(json!({})).await;
-    let planned = plan
-        .send_labeled("(the event under `plan`)", listed["plan"].clone())
-        .await;
-    restore
-        .send_labeled("(the event under `apply`)", planned["apply"].clone())
-        .await;
+    let planned = plan.follow(&listed, "plan").await;
+    restore.follow(&planned, "apply").await;
 
     let is_restored = account.volumes().await.iter().any(|volume| {
         volume.zone.starts_with(STANDBY_REGION)

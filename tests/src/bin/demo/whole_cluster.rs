@@ -31,12 +31,8 @@ pub(crate) async fn show(account: &LocalAccount, this_hour: Timestamp) {
         "\n# A cluster with three nodes loses all six volumes. Each summary names the next event."
     );
     let listed = plan.send(json!({})).await;
-    let planned = plan
-        .send_labeled("(the event under `plan`)", listed["plan"].clone())
-        .await;
-    let applied = restore
-        .send_labeled("(the event under `apply`)", planned["apply"].clone())
-        .await;
+    let planned = plan.follow(&listed, "plan").await;
+    let applied = restore.follow(&planned, "apply").await;
 
     println!("\n# You check etcd-manager's store, and start the nodes.");
     let mut tagged = account.volumes().await;
@@ -48,7 +44,5 @@ pub(crate) async fn show(account: &LocalAccount, this_hour: Timestamp) {
     });
     let ids: Vec<&str> = tagged.iter().map(|volume| volume.id.as_str()).collect();
     account.attach_backdated(&ids, NODE_UPTIME_SECS).await;
-    restore
-        .send_labeled("(the event under `then`)", applied["then"].clone())
-        .await;
+    restore.follow(&applied, "then").await;
 }

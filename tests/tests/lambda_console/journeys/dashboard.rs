@@ -24,9 +24,12 @@ async fn rehearsal() {
     let point = journey
         .click(&dashboard, &main, &point.unwrap().label)
         .await;
-    journey
+    let plan = journey
         .click(&dashboard, &point, "Plan a manual restore")
         .await;
+    let mut buttons = plan.buttons().into_iter();
+    let rollback = buttons.find(|it| it.event["replace"] == true).unwrap();
+    journey.click(&dashboard, &plan, &rollback.label).await;
 
     assert_snapshot!(journey.transcript());
 }

@@ -136,7 +136,7 @@ impl<'a> Journey<'a> {
         }
     }
 
-    /// Records a dashboard view, which may have at most one prominent button.
+    /// Records a dashboard view.
     pub(super) async fn show(&mut self, action: &str, view: View) -> View {
         self.names.learn(self.account).await;
         self.lines.push(format!("> {action}"));

@@ -179,5 +179,6 @@ async fn wipe_from_the_empty_event() {
     let status = journey.send("plan", &json!({})).await;
     journey.follow_to_end(status).await;
 
+    assert!(journey.sent <= 4, "the budget is four events");
     assert_snapshot!(journey.transcript());
 }

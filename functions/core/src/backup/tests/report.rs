@@ -192,7 +192,7 @@ fn failure_reports_most_urgent_loss_without_commands() {
     let failure = successful_report(&plan)
         .failure
         .expect("lost members should fail the backup");
-    let most_urgent = ". etcd cilium of k8s.example.com has lost quorum. Before you run kops";
+    let most_urgent = "cilium of k8s.example.com has lost quorum. Before you run kops";
     assert!(failure.contains(most_urgent), "{failure:?}");
     assert_eq!(failure.parts().next(), None);
 }

@@ -50,11 +50,13 @@ pub(super) fn needs_consent(event: &Event) -> bool {
 pub(super) fn form(viewer: &ViewContext, apply: &Event) -> Markup {
     let cluster = apply.cluster.as_deref().unwrap_or_default();
     let event = to_payload(apply);
+    // Only a rollback has `replace`, and the cluster may be healthy.
+    let style = ButtonStyle::primary_if(apply.replace != Some(true));
     html! {
         form class="actions" method="dialog" {
             label for="evb-name" { "To confirm, type the cluster name, " code { (sanitize(cluster)) } }
             input type="text" id="evb-name" name=(TYPED_NAME_FIELD) autocomplete="off" spellcheck="false";
-            (viewer.call_button(ViewFunction::Recover, &event, ButtonStyle::Primary, "Start"))
+            (viewer.call_button(ViewFunction::Recover, &event, style, "Start"))
             (viewer.call_on_enter(ViewFunction::Recover, &event))
         }
     }

@@ -41,6 +41,7 @@ pub(super) struct DashboardFixture {
     pub(super) snapshots: Vec<Snapshot>,
     pub(super) unreadable: Vec<Warning>,
     pub(super) groups: Vec<ScalingGroup>,
+    pub(super) is_recover_off: bool,
 }
 
 impl DashboardFixture {
@@ -99,6 +100,7 @@ impl DashboardFixture {
             snapshots: self.snapshots.iter().collect(),
             parse_warnings: self.unreadable.clone(),
             groups: self.groups.clone(),
+            is_recover_off: self.is_recover_off,
             ..Ec2Listing::default()
         }
     }

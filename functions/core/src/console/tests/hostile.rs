@@ -6,6 +6,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::printable;
 use etcd_backup_contract::recover;
+use etcd_backup_contract::restore::RestoreResult;
 use etcd_backup_contract::verify::{MemberReport, Outcome, VerifyResult};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use serde_json::json;
@@ -170,7 +171,10 @@ fn untrusted_text_is_escaped_in_every_view() {
         render_interrupted(
             &viewer,
             &etcd_backup_contract::text![printable_payload(), Remedy::again()],
-            &planned,
+            &RestoreResult {
+                suggestion: None,
+                ..planned.clone()
+            },
         ),
         render_error(&viewer, &printable_payload().into()),
         render_verification(

@@ -125,12 +125,13 @@ fn lost_member_offers_replacement_and_lost_quorum_offers_recovery() {
         (&["b"][..], Some(replacement_event()), None),
         (&["b", "c"], None, Some(json!({"cluster": CLUSTER}))),
     ] {
-        let account = backed_up_account().without_volumes(lost);
+        let mut account = backed_up_account().without_volumes(lost);
         for view in both_views(&viewer_with_recover(), &account) {
             assert_eq!(button_event(&view, "Recover"), plan);
             assert_eq!(button_event(&view, "Replace member"), replacement);
             assert!(!view.contains(setup_link), "{view}");
         }
+        account.is_recover_off = true;
         for view in both_views(&viewer("light", &json!({})), &account) {
             assert!(!view.contains(&recover_arn()), "{view}");
             assert!(view.contains(setup_link), "{view}");

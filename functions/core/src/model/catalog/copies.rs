@@ -173,12 +173,13 @@ impl CopiedHistory {
     pub(crate) fn describe_revisions(&self) -> String {
         let describe = |last: Option<LastWrites>| match last.map(|it| (it.revision, it.slot)) {
             Some((Some((revision, since)), slot)) if since == slot => {
-                format!("{revision} since {since}")
+                format!("{revision} since {}", since.readable())
             }
             Some((Some((revision, since)), slot)) => {
+                let (since, slot) = (since.readable(), slot.readable());
                 format!("{revision} since {since} (unknown at {slot})")
             }
-            Some((None, slot)) => format!("unknown at {slot}"),
+            Some((None, slot)) => format!("unknown at {}", slot.readable()),
             None => "unchanged".to_owned(),
         };
         format!(

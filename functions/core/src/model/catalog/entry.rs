@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::NewerData;
 use etcd_backup_contract::{humanize, text};
 use jiff::Timestamp;
 
@@ -119,7 +120,7 @@ impl DataEntry {
             (DataNeed::Waiting, Continuity::Replaced) => {
                 "etcd's data was replaced before it, so wait for it only if you have repaired that"
             }
-            (_, Continuity::Replaced) => "etcd's data was replaced before it",
+            (_, Continuity::Replaced) => "it holds a new etcd, which may be empty",
             (_, Continuity::Unproven(_)) => "it may hold an empty etcd",
             (DataNeed::Verification, _) => "it has not been verified",
             (DataNeed::Waiting, _) => "it is pending, so you must wait to use it",
@@ -139,18 +140,16 @@ impl DataEntry {
         Some(reason.into())
     }
 
-    /// Names the entry as newer than the data that is restored, without a final period.
-    pub(crate) fn describe_as_newer(&self, branch: &Branch<'_>) -> Text {
-        let time = Slot::at(self.time);
+    /// Describes the entry as newer than the data that is restored.
+    pub(crate) fn as_newer(&self, branch: &Branch<'_>) -> NewerData {
         let kind = if self.point.is_some() {
             "Recovery point"
         } else {
             "A backup from"
         };
-        let subject = text!["{kind} {time} is newer"];
-        match self.drawback(branch) {
-            Some(drawback) => text![subject, ", but ", drawback],
-            None => subject,
+        NewerData {
+            name: format!("{kind} {}", humanize::format_utc(self.time)),
+            drawback: self.drawback(branch).map(|it| it.as_str().to_owned()),
         }
     }
 }

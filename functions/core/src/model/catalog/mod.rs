@@ -14,7 +14,7 @@ mod tests;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::NewerData;
 use jiff::Timestamp;
 
 pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
@@ -28,7 +28,7 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::ignored_backup::IgnoredBackup;
 use crate::model::lineage::regions::CopiedPoints;
 pub(crate) use crate::model::lineage::usable::DataNeed;
-use crate::model::lineage::{Continuity, Lineage, LineageSources};
+use crate::model::lineage::{Branch, Continuity, Lineage, LineageSources};
 use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
@@ -157,14 +157,19 @@ impl DataCatalog {
             .take_while(move |entry| entry.time > time)
     }
 
-    /// Names the newest data that a restore to `time` skips, and that is not known to be corrupt.
+    /// Returns the newest data that a restore to `time` skips, and that is not known to be corrupt.
     /// Data within the limit comes first.
-    pub(crate) fn describe_skipped(&self, time: Timestamp, request: &DataRequest) -> Option<Text> {
+    pub(crate) fn newer_data(&self, time: Timestamp, request: &DataRequest) -> Option<NewerData> {
         let skipped = self.newest_skipped(time, request.limit)?;
-        let as_of = request
-            .as_of()
-            .filter(|as_of| skipped.is_within(Some(*as_of)));
-        Some(skipped.describe_as_newer(&self.lineage.branch(as_of)))
+        Some(skipped.as_newer(&self.branch_for(skipped, request)))
+    }
+
+    /// Returns the branch on which to judge an entry. As of a time before it, any entry would look
+    /// discarded, so it is then judged as of now.
+    pub(crate) fn branch_for(&self, entry: &DataEntry, request: &DataRequest) -> Branch<'_> {
+        let as_of = request.as_of();
+        self.lineage
+            .branch(as_of.filter(|_| entry.is_within(as_of)))
     }
 
     pub(crate) fn newest_skipped(

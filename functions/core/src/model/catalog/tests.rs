@@ -507,8 +507,8 @@ fn revision_is_dated_by_the_first_point_that_has_it() {
     let catalog = DataCatalog::new(&main_etcd_cluster(), &local, &copies, &[], now);
     let sentence = catalog.copies[0].describe_revisions();
     let (here, there) = sentence.split_once(", ").expect("two parts");
-    assert!(here.contains("70 since 2026-11-23T11:00"), "{sentence}");
-    assert!(there.contains("100 since 2026-11-23T10:00"), "{sentence}");
+    assert!(here.contains("70 since 2026-11-23 11:00"), "{sentence}");
+    assert!(there.contains("100 since 2026-11-23 10:00"), "{sentence}");
 }
 
 #[test]

@@ -49,8 +49,17 @@ pub(crate) fn parse_etcd_cluster_id(
     let Some(name) = etcd_cluster else {
         return Err(missing(field!(restore.etcd_cluster)));
     };
-    let name = with_field_name(field!(restore.etcd_cluster), EtcdCluster::parse(name))?;
+    let name = parse_etcd_cluster(name)?;
     Ok(EtcdClusterId { cluster, name })
+}
+
+/// Parses `etcd_cluster` where it names a single etcd cluster.
+pub(crate) fn parse_etcd_cluster(name: &str) -> Result<EtcdCluster, Text> {
+    if name.contains(',') {
+        let reason = "takes one name here; send an event for each etcd cluster";
+        return Err(field_error(field!(restore.etcd_cluster), reason));
+    }
+    with_field_name(field!(restore.etcd_cluster), EtcdCluster::parse(name))
 }
 
 /// Parses `cluster` and `etcd_cluster`, which defaults to `main`.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::printable;
 use serde::{Deserialize, Deserializer, Serialize, de};
 
@@ -155,6 +156,11 @@ impl EtcdClusterId {
     pub fn volume_name(&self, member: &str) -> String {
         format!("{member}.etcd-{}.{}", self.name, self.cluster)
     }
+
+    /// Returns the key that sorts a cluster's etcd clusters as messages list them.
+    pub(crate) fn main_first(&self) -> (bool, &EtcdCluster) {
+        (!self.is_main(), &self.name)
+    }
 }
 
 impl fmt::Display for EtcdClusterId {
@@ -170,6 +176,20 @@ pub struct MemberRef {
     pub etcd_cluster: EtcdClusterId,
     /// The member's name within the etcd cluster.
     pub member: Member,
+}
+
+impl MemberRef {
+    /// Names one of the member's volumes as the subject of a message, with the nodes that have it.
+    pub(crate) fn volume_subject(&self, volume: &VolumeId, nodes: &[InstanceId]) -> Text {
+        let (member, name) = (&self.member, &self.etcd_cluster.name);
+        if nodes.is_empty() {
+            return Text::subject(format!("{volume} (member {member} of {name})"));
+        }
+        Text::subject(format!(
+            "{volume} (member {member} of {name}, on {})",
+            join(nodes)
+        ))
+    }
 }
 
 impl fmt::Display for MemberRef {

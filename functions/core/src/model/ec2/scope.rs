@@ -6,6 +6,7 @@ use std::fmt;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::field;
 
+use super::fields::parse_etcd_cluster;
 use super::ids::{Cluster, EtcdCluster, EtcdClusterId};
 
 /// The kops clusters that the function manages (`CLUSTERS`).
@@ -55,10 +56,7 @@ impl ClusterSet {
             Some(name) => Self::single(self.resolve(name)?),
             None => self.clone(),
         };
-        let etcd_cluster = etcd_cluster
-            .map(EtcdCluster::parse)
-            .transpose()
-            .map_err(|error| field_error(field!(restore.etcd_cluster), error.to_string()))?;
+        let etcd_cluster = etcd_cluster.map(parse_etcd_cluster).transpose()?;
         Ok(Scope {
             clusters,
             etcd_cluster,

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use etcd_backup_contract::humanize::format_utc;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Serialize, Serializer};
 
@@ -37,6 +38,12 @@ impl Slot {
     #[must_use]
     pub fn since(self, older: Self) -> SignedDuration {
         self.0.duration_since(older.0)
+    }
+
+    /// Formats the time as a summary writes it. `Display` gives the form of tags and events.
+    #[must_use]
+    pub fn readable(self) -> String {
+        format_utc(self.0)
     }
 }
 

@@ -68,8 +68,9 @@ pub(super) fn unknown_field_hint(unknown: &str, fields: &[EventField]) -> String
     let other_fields = EVENTS.iter().flat_map(|(_, fields)| *fields);
     let mut all_names = names.clone();
     all_names.extend(other_fields.map(|field| field.name.as_str()));
+    all_names.extend(FIELD_ALIASES.map(|(alias, _)| alias));
 
-    let Some(nearest) = nearest_name(typed, &all_names) else {
+    let Some(nearest) = nearest_name(typed, &all_names).map(resolve_alias) else {
         return format!("the fields are {}", join(&names));
     };
     if names.contains(&nearest) {

@@ -5,6 +5,7 @@ use etcd_backup_contract::fields::{EventField, FieldKind, FieldName};
 use etcd_backup_contract::{field, printable};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
+use serde::Deserialize as _;
 use serde_json::Value;
 
 use crate::model::time_input::parse_absolute_time;
@@ -112,6 +113,11 @@ pub(super) fn normalize_value(
         FieldKind::List if value.is_string() => {
             *value = typed.split(',').collect();
             normalize_texts(value, field.name, region)?;
+        }
+        FieldKind::Text if field.name == field!(restore.etcd_cluster) && value.is_array() => {
+            let names = Vec::<String>::deserialize(&*value);
+            let names = names.map_err(|_| r#"needs names, such as "main,events""#)?;
+            *value = normalize_case(field.name, &names.join(",")).into();
         }
         FieldKind::ByMember if !value.is_object() => {
             let first = value.get(0).unwrap_or(value);

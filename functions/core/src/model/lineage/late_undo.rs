@@ -113,7 +113,7 @@ impl Branch<'_> {
 impl LateUndo {
     /// Names the last point that was left behind, without a final period.
     pub(crate) fn finding(&self) -> Text {
-        let last = self.left.last;
+        let last = self.left.last.readable();
         text!["an undo has left behind more than a day of writes, which end at {last}"]
     }
 

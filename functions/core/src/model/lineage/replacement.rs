@@ -96,6 +96,10 @@ impl Lineage {
     }
 }
 
+fn describe_interval(before: Slot, after: Slot) -> String {
+    format!("between {} and {}", before.readable(), after.readable())
+}
+
 /// Describes how two positions differ, such as `revision 4 instead of 9000`.
 fn describe_differences(old: &RaftPosition, new: &RaftPosition) -> String {
     let mut differences = Vec::new();
@@ -129,9 +133,10 @@ impl DataReplacement {
             difference,
             ..
         } = self;
+        let interval = describe_interval(*before, *after);
         let mut message = text![
-            "the data of {etcd_cluster} was replaced between {before} and {after}, although no \
-             restore created new volumes: {difference}. "
+            "the data of {etcd_cluster} was replaced {interval}, and no restore or \
+             undo explains that: {difference}. "
         ];
         if self.is_on_new_volumes {
             message.push(text![
@@ -178,8 +183,9 @@ impl DataReplacement {
     pub fn warning(&self, etcd_cluster: &EtcdClusterId) -> Warning {
         let Self { before, after, .. } = self;
         let message = if self.is_accepted {
+            let (interval, before) = (describe_interval(*before, *after), before.readable());
             text![
-                "the data of {etcd_cluster} was replaced between {before} and {after}, and that was \
+                "the data of {etcd_cluster} was replaced {interval}, and that was \
                  accepted as intended. The last recovery point with the earlier data is {before}"
             ]
         } else {

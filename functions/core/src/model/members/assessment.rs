@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::status::TroubleKind;
 use jiff::Timestamp;
 
@@ -25,6 +26,7 @@ use crate::model::point::symptom::{
 };
 use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::raft::quorum;
+use crate::model::raft::verdict::common_layout;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// A member's health, with the evidence. Leftover members have no health state and appear only in
@@ -80,6 +82,8 @@ pub(crate) struct MembershipHealth<'a> {
     /// The volumes that hold their members' data, whether intact or damaged.
     pub volumes_with_data: Vec<VolumeId>,
     pub etcdctl: EtcdctlVersion,
+    /// The program that runs etcd, if the latest point's verdicts agree on it.
+    pub layout: Option<Layout>,
     /// Empty while all members are healthy, because only repairs need it.
     pub(super) history: MembershipHistory,
     pub(super) states: BTreeMap<Member, MemberCondition>,
@@ -172,6 +176,10 @@ impl<'a> MembershipHealth<'a> {
             etcdctl: EtcdctlVersion::from_verdicts(
                 snapshots.filter_map(ManagedSnapshot::verification_for_display),
             ),
+            layout: points.first().and_then(|latest| {
+                let snapshots = latest.snapshots.iter();
+                common_layout(snapshots.map(ManagedSnapshot::verification_for_display))
+            }),
             history: MembershipHistory::default(),
             states,
             stray_volumes: strays,

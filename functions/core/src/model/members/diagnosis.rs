@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::diagnosis::Diagnosis;
+use etcd_backup_contract::humanize::etcd_clusters_at_start;
+use etcd_backup_contract::restore::EtcdState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
 
@@ -132,20 +134,20 @@ impl<'a> EtcdClusterDiagnosis<'a> {
         self.health.finding_kind().filter(|_| is_down)
     }
 
-    pub(crate) fn headline(&self) -> String {
-        self.headline_for(self.need)
-    }
-
-    pub(crate) fn headline_for(&self, need: Option<Need>) -> String {
-        let EtcdClusterId { cluster, name } = &self.health.etcd_cluster;
-        match need {
-            Some(need) => Diagnosis {
+    pub(crate) fn state(&self) -> EtcdState {
+        match self.need {
+            Some(need) => EtcdState::Diagnosed(Diagnosis {
                 need,
                 finding: self.finding(),
-            }
-            .headline(cluster.as_str(), name.as_str()),
-            None => format!("etcd {name} of {cluster} shows no failed member."),
+            }),
+            None => EtcdState::NoFailedMember,
         }
+    }
+
+    pub(crate) fn headline(&self) -> String {
+        let EtcdClusterId { cluster, name } = &self.health.etcd_cluster;
+        let (name, predicate) = (etcd_clusters_at_start([name]), self.state().predicate(1));
+        format!("{name} of {cluster} {predicate}.")
     }
 
     /// Returns the repair with everything that must precede it, for a response that covers only

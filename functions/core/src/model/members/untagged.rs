@@ -167,7 +167,11 @@ pub(crate) fn retag_advice(
     ];
     remedy.push(text![": ", Shell::new(Tool::Aws, tag_args)]);
     Some([
-        text!["{id} of {member_ref} is not lost: it has only lost its tags"],
+        text![
+            "only the tags are missing from ",
+            member_ref.volume_subject(id, &[]),
+            ", so that data is not lost"
+        ],
         remedy,
     ])
 }

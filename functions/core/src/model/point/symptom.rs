@@ -70,23 +70,28 @@ impl fmt::Display for MemberSymptom {
             Self::Unstartable { point } => write!(
                 f,
                 "etcd-manager cannot start it, because its `state` file or keys are empty or \
-                 damaged in its snapshot from {point}"
+                 damaged in its snapshot from {}",
+                point.readable()
             ),
             Self::DatabaseFull => f.write_str("its database is full (NOSPACE)"),
             Self::Damaged { point } => {
                 write!(
                     f,
-                    "its volume is damaged, according to its snapshot from {point}"
+                    "its volume is damaged, according to its snapshot from {}",
+                    point.readable()
                 )
             }
             Self::Diverged { point } => write!(
                 f,
                 "its database has diverged from the other members', according to recovery point \
-                 {point}"
+                 {}",
+                point.readable()
             ),
             Self::Stalled { from, to } => write!(
                 f,
-                "its log did not advance from {from} to {to}, while the other members' logs did"
+                "its log did not advance from {} to {}, while the other members' logs did",
+                from.readable(),
+                to.readable()
             ),
         }
     }

@@ -79,7 +79,7 @@ pub(crate) fn is_within_time_limit(point: &RecoveryPoint, at: Option<Timestamp>)
 /// Returns " up to" and the time for use in a sentence, or an empty string if there is no limit.
 pub(crate) fn describe_time_limit(at: Option<Timestamp>) -> String {
     match at {
-        Some(at) => format!(" up to {}", Slot::at(at)),
+        Some(at) => format!(" up to {}", Slot::at(at).readable()),
         None => String::new(),
     }
 }

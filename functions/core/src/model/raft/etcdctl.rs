@@ -54,21 +54,22 @@ impl EtcdctlVersion {
         text![self.location_hint(etcd_cluster), ": ", command]
     }
 
-    /// Returns the step that checks the members after a restore.
-    pub(crate) fn consistency_check_step(self, etcd_cluster: &impl Display) -> Text {
-        if self != Self::Current {
-            return text![
-                "Check that all members are healthy, ",
-                self.health_instructions(etcd_cluster)
-            ];
+    /// Returns the commands that check the local member. Only the JSON output has the revision.
+    pub(crate) fn member_checks(self) -> Vec<Shell> {
+        if self == Self::V2 {
+            return vec![command(&["cluster-health"])];
         }
-        text![
-            "Check that members with equal revisions have equal hashes, ",
-            self.location_hint(etcd_cluster),
-            ": ",
-            command(&["endpoint", "status", "--cluster"]),
-            ", ",
-            command(&["endpoint", "hashkv", "--cluster"])
+        vec![
+            command(&["endpoint", "health"]),
+            command(&["endpoint", "status", "-w", "json"]),
+        ]
+    }
+
+    /// Returns the commands that compare all members of a [current](Self::Current) etcd.
+    pub(crate) fn cluster_checks() -> [Shell; 2] {
+        [
+            command(&["endpoint", "status", "--cluster", "-w", "json"]),
+            command(&["endpoint", "hashkv", "--cluster"]),
         ]
     }
 
@@ -138,7 +139,7 @@ mod tests {
         for (tag, check, delete) in [
             ("ok term=2 last=2.7 commit=7", "cluster-health", "rm"),
             (&format!("{current} etcd=3.2"), "endpoint health", "del"),
-            (&current, "endpoint hashkv --cluster", "del"),
+            (&current, "endpoint health --cluster", "del"),
         ] {
             let written = VerdictTag::parse(tag).unwrap().to_string();
             let etcdctl = EtcdctlVersion::from_verdicts(
@@ -146,7 +147,7 @@ mod tests {
                     .into_iter()
                     .filter_map(VerdictTag::parse),
             );
-            let step = etcdctl.consistency_check_step(&main_etcd_cluster().name);
+            let step = etcdctl.health_instructions(&main_etcd_cluster().name);
             let expected = Part::Run(Shell::new(Tool::Etcdctl, check.split(' ')));
             assert_eq!(step.parts().last(), Some(&expected));
             assert_eq!(etcdctl.delete_prefix("/a/").arguments[0], delete);

@@ -28,14 +28,6 @@ pub(crate) fn recently_restored<'a>(
     restored
 }
 
-/// Returns the instruction to check the members of the named etcd clusters.
-pub(crate) fn check_etcd_advice(etcdctl: EtcdctlVersion, names: &str) -> Text {
-    text![
-        etcdctl.consistency_check_step(&names),
-        ". Then run `kubectl get nodes`"
-    ]
-}
-
 /// `instruction` says when to replace the nodes.
 pub(crate) fn replace_nodes_step(cluster: &Cluster, instruction: &str) -> Step {
     let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{printable, text};
+use etcd_backup_contract::{humanize, printable, text};
 
 use super::volumes::{find_restored_volumes, old_volumes, undo_event};
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
@@ -43,9 +43,14 @@ pub struct NextEvents {
 }
 
 impl NextEvents {
-    /// Explains how to resume or undo the restore. `waiting` lists the members awaiting cutover.
-    pub(crate) fn advice<'m>(self, waiting: impl Iterator<Item = &'m Member>) -> Text {
-        let waiting = join(waiting);
+    /// Explains how to resume or undo the restore. `waiting` lists the members awaiting cutover, and
+    /// `before` the steps that lead up to a second stage.
+    pub(crate) fn advice<'m>(
+        self,
+        waiting: impl Iterator<Item = &'m Member>,
+        before: Vec<Text>,
+    ) -> Text {
+        let waiting = humanize::members(waiting);
         let undo = Remedy::send(self.undo);
         let Some(second_stage) = self.second_stage else {
             return text![
@@ -53,12 +58,15 @@ impl NextEvents {
                 undo
             ];
         };
-        text![
-            "its first stage is applied, and {waiting} is waiting for the second. To undo it, ",
-            undo,
-            ". To continue once the first-stage members are healthy, ",
-            Remedy::send(second_stage),
-        ]
+        let state = text!["its first stage is applied, and the second is for {waiting}"];
+        let choices = [
+            text!["To undo it, stop the control-plane nodes and ", undo],
+            text![
+                "To continue once the first-stage members are healthy, ",
+                Remedy::send(second_stage),
+            ],
+        ];
+        Text::from_steps([state].into_iter().chain(before).chain(choices))
     }
 }
 
@@ -130,7 +138,7 @@ impl InProgressRestore {
     /// Returns user-facing advice on how to resume or undo the restore.
     pub(crate) fn advice(&self, volumes: &[Volume], managed: &[ManagedSnapshot]) -> Text {
         self.next_events(volumes, managed)
-            .advice(self.waiting.keys())
+            .advice(self.waiting.keys(), Vec::new())
     }
 
     /// Returns the events that resume or undo the restore, with the other parts of a joint one.

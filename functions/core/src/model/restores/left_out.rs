@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Precondition, Remedy, Step};
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 
@@ -35,10 +35,10 @@ impl StartedRestore<'_> {
         });
         let plan = Event::join(plans)?;
 
-        let own = &self.etcd_cluster.name;
-        let names = format_list(left_out.iter().map(|other| &other.name));
+        let own = etcd_clusters([&self.etcd_cluster.name]);
+        let names = etcd_clusters(left_out.iter().map(|other| &other.name));
         let step = Step::new(format!(
-            "The restore of etcd {own} has no volume for etcd {names}, whose data stays as it is"
+            "The restore of {own} has no volume for {names}, whose data stays as it is"
         ));
         Some(step.with_details(text![
             Precondition::RestoreWasJoint,

@@ -1,5 +1,6 @@
 //! Detects restores from volume tags, and says how to finish them.
 
+pub(crate) mod checks;
 pub(crate) mod closing_steps;
 pub mod events;
 pub mod finished;

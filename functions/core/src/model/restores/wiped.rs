@@ -1,6 +1,7 @@
 //! The way back to the data, if etcd has lost it between the stages of a restore.
 
 use etcd_backup_contract::advice::{Precondition, Remedy, Step};
+use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{links, text};
 
@@ -31,9 +32,9 @@ impl StartedRestore<'_> {
         let wiped = replaced.into_iter().filter(is_part).max()?;
         let plan = Event::join(undos.iter().map(|undo| self.plan_after(undo)))?;
 
-        let name = &wiped.name;
+        let name = etcd_clusters_at_start([&wiped.name]);
         let step = Step::new(format!(
-            "etcd {name} has lost the restored data, so do not apply the second stage"
+            "{name} has lost the restored data, so do not apply the second stage"
         ));
         Some(step.with_details(text![
             Precondition::DataReplacedOnPurpose,

@@ -1,20 +1,29 @@
 //! The check that keeps etcd-manager from discarding restored data.
 
-use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::advice::{Shell, Step, Tool};
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::{links, text};
 
-/// Returns the step that checks two files in etcd-manager's store. Without `etcd-cluster-created`,
-/// etcd-manager treats the etcd cluster as new. `_command.json` is a command to restore a backup,
-/// and stays in the store if it failed.
-pub(crate) fn check_store_step() -> Step {
-    Step::new(text![
-        "With etcd-manager, check each etcd cluster's store before any control-plane node starts: \
-         `control/etcd-cluster-created` must exist and must not be empty. Delete any pending \
-         `control/<time>/_command.json` (",
+use crate::model::ec2::ids::Cluster;
+
+/// Returns the step that checks etcd-manager's store, which protokube does not have. Without
+/// `etcd-cluster-created`, etcd-manager treats the etcd cluster as new. `_command.json` is a command
+/// to restore a backup, and stays in the store if it failed.
+pub(crate) fn check_store_step(cluster: &Cluster, layout: Option<Layout>) -> Option<Step> {
+    let before = match layout {
+        Some(Layout::Protokube) => return None,
+        Some(_) => "Before",
+        None => "With etcd-manager, before",
+    };
+    let list = ["s3", "ls", "--recursive", "s3://STORE/control/"];
+    Some(Step::new(text![
+        "{before} any control-plane node starts, list each etcd cluster's store: ",
+        Shell::new(Tool::Aws, list),
+        ". STORE is its `backupStore`, by default `<state store>/{cluster}/backups/etcd/<name>`. \
+         Without `etcd-cluster-spec`, the folder is wrong, so write nothing. Expect \
+         `etcd-cluster-created` with a size above 0, and no `_command.json`. Otherwise fix the \
+         store, or etcd-manager discards the data (",
         links::DESTRUCTIVE_ACTIONS,
         ")",
-    ])
-    .with_details(
-        "A missing marker or a pending command makes etcd-manager discard the data on all volumes",
-    )
+    ]))
 }

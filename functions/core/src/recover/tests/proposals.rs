@@ -101,7 +101,7 @@ fn default_request_restores_only_lost_quorums() {
                 sim.volume("vol-old-main-b").tags.clear();
             },
             request: RecoveryRequest::default(),
-            expected: "NothingLost: vol-old-main-a of member a of main of k8s.example.com is not lost",
+            expected: "NothingLost: only the tags are missing from vol-old-main-a",
         },
         ProposalCase {
             description: "a rollback",

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::recover::Recover;
-use etcd_backup_contract::restore::Highlights;
+use etcd_backup_contract::restore::{EtcdState, Highlights};
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
@@ -29,72 +29,33 @@ use crate::restore::situation::Situation;
 /// How long every plan mentions that a restore can be undone.
 const RECENT_RESTORE: SignedDuration = SignedDuration::from_hours(24);
 
-/// A plan's diagnosis, in whole sentences.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct PlanDiagnosis {
-    pub highlights: Highlights,
-    not_checked: Option<String>,
-}
-
-impl PlanDiagnosis {
-    pub(crate) fn render(&self) -> Option<String> {
-        let Highlights {
-            state,
-            skipped,
-            other_history,
-            kept,
-            ..
-        } = &self.highlights;
-        let sentences: Vec<&str> = [state, kept, skipped, other_history, &self.not_checked]
-            .into_iter()
-            .filter_map(Option::as_deref)
-            .collect();
-        (!sentences.is_empty()).then(|| sentences.join(" "))
-    }
-}
-
-pub(super) fn describe(
-    situation: &Situation<'_>,
-    selection: &RestoreSelection<'_>,
-) -> PlanDiagnosis {
-    let mut diagnosis = PlanDiagnosis::default();
-    diagnosis.highlights.skipped = skipped::describe(situation, selection);
-    diagnosis.highlights.other_history = other_history::describe(situation);
-    diagnosis.highlights.unverified = situation.diagnosis.as_ref().and_then(unverified_volumes);
+pub(super) fn describe(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Highlights {
+    let mut highlights = Highlights {
+        newer: skipped::newer(situation, selection),
+        skipped: skipped::describe(situation, selection),
+        other_history: other_history::describe(situation),
+        unverified: situation.diagnosis.as_ref().and_then(unverified_volumes),
+        ..Highlights::default()
+    };
     // Without volumes or recovery points, or in a failover, there is nothing to diagnose.
     let Some(own) = situation
         .diagnosis
         .as_ref()
         .filter(|own| !own.health.names().is_empty() && !situation.is_failover())
     else {
-        return diagnosis;
+        return highlights;
     };
-    // No member has failed after a wipe, but that is not what the operator needs to know.
-    let is_wiped = own.need.is_none() && situation.catalog().live_data == LiveData::Replaced;
-    let need = if is_wiped {
-        Some(Need::Compare)
-    } else {
-        own.need
-    };
-    let mut sentences = vec![own.headline_for(need)];
-    if !situation.repair_steps().is_empty() {
-        sentences.push("A repair would keep its data.".to_owned());
-    }
-    let others = situation.others.iter();
-    let lost =
-        others.filter(|it| it.is_lost() && !situation.parts.contains(&it.health.etcd_cluster));
-    // The first part of a joint plan names those that it leaves out.
-    if situation
-        .parts
-        .first()
-        .is_none_or(|first| *first == own.health.etcd_cluster)
-    {
-        sentences.extend(lost.map(EtcdClusterDiagnosis::headline));
-    }
-    diagnosis.highlights.state = Some(sentences.join(" "));
+    highlights.state = Some(match own.state() {
+        // No member has failed after a wipe, but that is not what the operator needs to know.
+        EtcdState::NoFailedMember if situation.catalog().live_data == LiveData::Replaced => {
+            EtcdState::Diagnosed(Need::Compare.into())
+        }
+        state => state,
+    });
+    highlights.is_repairable = !situation.repair_steps().is_empty();
     let missing = own.health.missing_evidence().join(", ");
-    diagnosis.not_checked = Some(format!("Not checked: {missing}."));
-    diagnosis
+    highlights.not_checked = Some(format!("Not checked: {missing}."));
+    highlights
 }
 
 /// A member may have joined on such a volume before the others were lost.
@@ -183,7 +144,12 @@ fn surviving_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Option<[Text; 2]> 
     let members = humanize::members(&survivors);
     Some([
         text![
-            "this discards the probably newer data of {members} ({volumes}), which `recover` can keep with etcd 3"
+            "this discards the probably newer data of ",
+            Text::subject(format!(
+                "{members} of {} ({volumes})",
+                health.etcd_cluster.name
+            )),
+            ", which `recover` can keep with etcd 3"
         ],
         text![
             "To recover, ",
@@ -251,7 +217,10 @@ fn retired_volumes(
         ]
     };
     Some([
-        text!["undoing the last restore would bring back writes up to {retired_at}"],
+        text![
+            "undoing the last restore would bring back writes up to ",
+            retired_at.readable()
+        ],
         text!["It would discard the writes since. ", undo],
     ])
 }

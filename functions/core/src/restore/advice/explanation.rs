@@ -4,16 +4,15 @@ use std::slice;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::restore::{Event, Highlights};
 use etcd_backup_contract::warning::Warning;
 
-use super::diagnosis::{self, PlanDiagnosis};
 use super::joint_offer::{Joining, describe_offers};
 use super::offer::{Offer, Suggestion};
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
 use super::suggestion::{suggest, suggest_without_plan};
-use super::{other_history, skipped, split_zones};
+use super::{diagnosis, other_history, skipped, split_zones};
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::selection::selected::RestoreSelection;
@@ -23,7 +22,7 @@ use crate::restore::situation::Situation;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct PlanAdvice {
     /// The etcd cluster's current state.
-    pub diagnosis: PlanDiagnosis,
+    pub highlights: Highlights,
     /// The steps that would repair the etcd cluster without a restore, if any.
     pub repair_steps: Vec<Text>,
     /// `None` if the volumes are only for inspection.
@@ -32,6 +31,8 @@ pub(crate) struct PlanAdvice {
     pub lacks_permission_check: bool,
     /// What the operator should do before or instead of following the steps.
     pub suggestion: Option<Text>,
+    /// Whether `suggestion` advises a repair, no restore, or another region's data.
+    pub is_discouraged: bool,
     /// Whether the etcd cluster needs a restore, or the operator has asked for a rollback.
     pub(super) is_wanted: bool,
     /// The plan that `suggestion` offers, if it offers one.
@@ -53,7 +54,16 @@ impl PlanAdvice {
     ) -> Self {
         let choice = RestoreChoice::new(situation, Some(selection));
         let others = OtherEtcdClusters::find(&choice);
-        let (suggestion, offer) = match suggest(situation, selection, stages, refusals, &others) {
+        let suggested = suggest(situation, selection, stages, refusals, &others);
+        let is_discouraged = match &suggested {
+            Some(Suggestion::NoRestore(_)) => true,
+            Some(Suggestion::Plan(offer)) => {
+                let region = &offer.event.source_region;
+                region.is_some() && *region != situation.plan_event.source_region
+            }
+            _ => false,
+        };
+        let (suggestion, offer) = match suggested {
             Some(Suggestion::Plan(offer)) => {
                 let joining = choice.joining(&offer);
                 let advice = describe_offers(slice::from_ref(&offer), &joining);
@@ -64,11 +74,22 @@ impl PlanAdvice {
         };
         let is_in_doubt = suggestion.is_some() || other_history::refusal(situation).is_some();
         let cut_over = situation.request.cut_over;
-        let mut diagnosis = diagnosis::describe(situation, selection);
-        diagnosis.highlights.split_zones = split_zones::gist(situation, &plans.restored);
-        diagnosis.highlights.kept = others.describe_rivals();
+        let mut highlights = diagnosis::describe(situation, selection);
+        highlights.split_zones = split_zones::gist(situation, &plans.restored);
+        if situation.diagnosis.is_some() {
+            highlights.others = others.describe();
+            // Joining only once the nodes have stopped cannot loop with "plan only this one".
+            let waits_for_nodes = !refusals.is_empty()
+                && refusals
+                    .iter()
+                    .all(|it| it.kind == RefusalKind::VolumeAttached);
+            if waits_for_nodes && suggestion.is_none() {
+                highlights.joining = others.routine_plans();
+            }
+        }
         Self {
-            diagnosis,
+            highlights,
+            is_discouraged,
             repair_steps: situation.repair_steps(),
             cutover: cut_over
                 .then(|| CutoverFacts::new(situation, selection, plans, stages, &others)),
@@ -93,7 +114,7 @@ impl Suggestion {
         match self {
             Self::Plan(offer) => describe_offers(slice::from_ref(&offer), &choice.joining(&offer)),
             Self::Question(question) => question.ask(&choice),
-            Self::Other(advice) => advice,
+            Self::NoRestore(advice) | Self::Other(advice) => advice,
         }
     }
 }

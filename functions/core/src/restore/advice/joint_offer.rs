@@ -1,7 +1,7 @@
 //! Words the offers for one or several etcd clusters as one piece of advice, with one event.
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
 use jiff::Timestamp;
@@ -13,8 +13,6 @@ use crate::model::point::advice::verify_event;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Joining {
     pub offers: Vec<Offer>,
-    /// Why they need it, worded to follow their names.
-    pub reason: &'static str,
     /// The time after which their points must have no data.
     pub limit: Option<Timestamp>,
 }
@@ -22,15 +20,13 @@ pub(crate) struct Joining {
 impl Joining {
     pub(super) fn describe_limit(&self) -> Option<Text> {
         let limit = self.limit.filter(|_| !self.offers.is_empty())?;
-        Some(text![
-            names(&self.offers),
-            " is also limited to data up to {limit}"
-        ])
+        let (names, limit) = (names(&self.offers), format_utc(limit));
+        Some(text!["The time limit {limit} also applies to {names}"])
     }
 }
 
 pub(super) fn names<'a>(offers: impl IntoIterator<Item = &'a Offer>) -> String {
-    format_list(offers.into_iter().map(|offer| &offer.etcd_cluster.name))
+    etcd_clusters(offers.into_iter().map(|offer| &offer.etcd_cluster.name))
 }
 
 pub(super) fn joint_event<'a>(offers: impl IntoIterator<Item = &'a Offer>) -> Event {
@@ -85,15 +81,19 @@ pub(super) fn describe_offers(own: &[Offer], joining: &Joining) -> Text {
             plan: (event != default).then(|| Box::new(event)),
             ..verify_event(id, slot)
         };
+        let slot = slot.readable();
         sentences.push(text!["To verify {slot} first, ", Remedy::send(verify)]);
-    } else if joining.offers.is_empty() {
-        sentences.push(text!["To plan that, ", Remedy::send(event)]);
-    } else {
-        let (names, reason) = (names(&joining.offers), joining.reason);
+    } else if !joining.offers.is_empty() {
+        let names = names(own.iter().chain(&joining.offers));
+        sentences.push(text!["To plan that for {names}, ", Remedy::send(event)]);
+    } else if own.iter().all(|offer| offer.is_rehearsal) {
+        let names = names(own);
         sentences.push(text![
-            "To plan that with {names}, which {reason}, ",
+            "To see what a rollback of {names} would do, ",
             Remedy::send(event)
         ]);
+    } else {
+        sentences.push(text!["To plan that, ", Remedy::send(event)]);
     }
     Text::join(sentences, ". ")
 }

@@ -1,6 +1,9 @@
 //! Combines the suggestions for the parts of a joint plan into one.
 
+use std::fmt::Display;
+
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::text;
 
 use super::explanation::PlanAdvice;
@@ -67,12 +70,19 @@ impl JointAdvice<'_> {
 
     /// Names the part that a message is about.
     pub(crate) fn for_part(&self, index: usize, message: &Text) -> Text {
-        let name = &self.0[index].0.name;
-        text!["For {name}: ", message]
+        for_parts([&self.0[index].0.name], message)
     }
 
     fn unchanged(&self, index: usize) -> Offer {
         let (id, advice) = self.0[index];
         Offer::new(id, advice.plan_again.clone())
     }
+}
+
+/// Names the parts that a message is about, unless its subject does.
+pub(crate) fn for_parts(names: impl IntoIterator<Item = impl Display>, message: &Text) -> Text {
+    if message.has_subject() {
+        return message.clone();
+    }
+    text!["For ", etcd_clusters(names), ": ", message]
 }

@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::humanize::time_with_age;
 use etcd_backup_contract::restore::{Event, ListResult, Mode, ResolvedRequest};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::offer::Advisor;
+use super::offer::{Advisor, Suggestion};
 use super::other_clusters::RestoreChoice;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
@@ -88,7 +89,7 @@ pub fn suggest_restore(
     let lives_on = catalog.lineage.branch(None).restored_copy().is_some()
         && points.first().and_then(accepted_at).is_none();
     let is_over = list.source_region.is_none() && !lives_on;
-    let suggestion = match history {
+    let mut suggestion = match history {
         HistoryChoice::Copies(copies) if copies.is_deleted() && is_over && standby.is_none() => {
             return None;
         }
@@ -107,6 +108,12 @@ pub fn suggest_restore(
         },
     };
     let evidence = ClusterEvidence::collect(&listing.volumes, &listing.snapshots, &id, now);
+    if let Suggestion::Plan(offer) = &mut suggestion {
+        offer.is_rehearsal = !evidence.own.needs_restore(history.copies());
+        if offer.follows_proven_wipe(&evidence.own) {
+            offer.replace(true);
+        }
+    }
     Some(suggestion.describe(RestoreChoice {
         evidence: &evidence,
         volumes: &listing.volumes,
@@ -121,10 +128,12 @@ pub fn suggest_restore(
 /// The plan explains what is wrong with the point, and lists the options.
 fn suggest_unusable_point(newest: Option<Timestamp>, advisor: &Advisor<'_>) -> Option<Text> {
     let newest = newest.filter(|time| !advisor.catalog.is_discarded(Slot::at(*time), None));
-    let newest = newest?.to_string();
+    let newest = newest?;
     Some(text![
-        "The newest recovery point is {newest}. To plan a manual restore, ",
-        Remedy::send(advisor.request.plan_point(&newest))
+        "The newest recovery point is ",
+        time_with_age(newest, advisor.now),
+        ". To plan a manual restore, ",
+        Remedy::send(advisor.request.plan_point(&newest.to_string()))
     ])
 }
 

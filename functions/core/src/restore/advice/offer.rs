@@ -13,6 +13,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::Continuity;
 use crate::model::settings::ForeignSnapshots;
+use crate::restore::evidence::EtcdClusterEvidence;
 use crate::restore::request::to_event::to_string_map;
 use crate::restore::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::restore::situation::Situation;
@@ -25,6 +26,8 @@ pub(crate) struct Offer {
     pub explanations: Vec<Text>,
     /// The point to verify before the event is sent.
     pub verify: Option<Slot>,
+    /// Whether nothing calls for a restore, so that the event only shows a rollback.
+    pub is_rehearsal: bool,
 }
 
 /// What the operator should do about one etcd cluster, other than follow a plan's steps.
@@ -33,7 +36,9 @@ pub(crate) enum Suggestion {
     Plan(Box<Offer>),
     /// Choose between a new etcd's data and the data that it replaced.
     Question(Box<Question>),
-    /// Choose a region, repair it, or turn to another etcd cluster.
+    /// Repair it, or restore another etcd cluster instead.
+    NoRestore(Text),
+    /// Make a decision, or continue with another restore.
     Other(Text),
 }
 
@@ -99,7 +104,7 @@ impl<'a> Advisor<'a> {
             return Some(question.into());
         }
         let mut offer = self.offer(&best);
-        let mut description = describe(&best);
+        let mut description = describe(&best, self.now);
         if let Some(region) = self.copied_from {
             let id = self.etcd_cluster;
             description = text!["For {id}, use the copies from {region}. ", description];
@@ -109,9 +114,9 @@ impl<'a> Advisor<'a> {
         }
         offer.explanations.insert(0, description);
         if !best.is_searching
-            && let Some(skipped) = self.catalog.describe_skipped(best.entry.time, self.wanted)
+            && let Some(skipped) = self.catalog.newer_data(best.entry.time, self.wanted)
         {
-            offer.explanations.insert(0, skipped);
+            offer.explanations.insert(0, skipped.describe().into());
         }
         Some(offer.into())
     }
@@ -222,15 +227,15 @@ impl<'a> Advisor<'a> {
 }
 
 /// Names the recommended data.
-pub(crate) fn describe(best: &Recommendation<'_>) -> Text {
+pub(crate) fn describe(best: &Recommendation<'_>, now: Timestamp) -> Text {
     if best.is_searching {
         return "An unverified point may still have the earlier data".into();
     }
-    let time = Slot::at(best.entry.time);
+    let time = humanize::time_with_age(best.entry.time, now);
     let data = if best.entry.point.is_some() {
-        text!["The best recovery point is {time}"]
+        text!["The best recovery point is ", time]
     } else {
-        text!["The best data is from {time}"]
+        text!["The best data is from ", time]
     };
     if best.members.len() == best.entry.member_count {
         return data;
@@ -249,6 +254,7 @@ impl Offer {
             event,
             explanations: Vec::new(),
             verify: None,
+            is_rehearsal: false,
         }
     }
 
@@ -256,6 +262,20 @@ impl Offer {
         if self.event.allow_foreign.replace(true).is_none() {
             self.explanations.push(foreign_snapshot_caution());
         }
+    }
+
+    /// Returns whether verdicts show that the current volumes hold another etcd than this offer's
+    /// data, so that nothing could still speak against `replace`.
+    pub(super) fn follows_proven_wipe(&self, evidence: &EtcdClusterEvidence<'_>) -> bool {
+        self.verify.is_none()
+            && self.event.source_region.is_none()
+            && !evidence.health.member_list.volumes.is_empty()
+            && evidence.catalog.lineage.has_fresh_wipe()
+    }
+
+    /// Returns whether the event accepts no risk other than to replace the volumes.
+    pub(crate) fn is_routine(&self) -> bool {
+        self.explanations.len() <= usize::from(self.event.replace.is_some())
     }
 
     /// Adds `replace`, with a further caution unless the etcd cluster `needs_restore`.
@@ -271,13 +291,12 @@ impl Offer {
                     " retires the current volumes, with any data on them"
                 ]
             } else if needs_restore {
-                text![replace, " discards the current volumes' newer data"]
-            } else {
                 text![
-                    "Only a rollback needs ",
                     replace,
-                    ", which discards newer data"
+                    " retires the current volumes, with their newer data"
                 ]
+            } else {
+                text!["A rollback needs ", replace, ", which discards newer data"]
             });
     }
 }

@@ -1,14 +1,17 @@
 //! Finds the cluster's other etcd clusters that still need a restore. They share its nodes, so all
 //! first stages come before the nodes start, and all second stages before kops runs again.
 
-use etcd_backup_contract::advice::{Remedy, Step, Text, join};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::diagnosis::Diagnosis;
+use etcd_backup_contract::humanize::{agree, etcd_clusters, etcd_clusters_at_start, members};
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::joint_offer::{Joining, explain, joint_event, names};
 use super::offer::{Advisor, Offer, describe};
-use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice};
+use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::diagnosis::Lifecycle;
@@ -80,11 +83,20 @@ enum NextPlan {
     Impossible,
 }
 
+/// An etcd cluster that needs a restore, and that the event leaves out.
+#[derive(Debug)]
+struct LostEtcdCluster {
+    name: EtcdCluster,
+    /// Why it needs one, unless that is only because its data is in the copies.
+    diagnosis: Option<Diagnosis>,
+    plan: NextPlan,
+}
+
 /// The work that remains in the other etcd clusters.
 #[derive(Debug, Default)]
 pub(crate) struct OtherEtcdClusters {
     /// The etcd clusters without quorum that the event leaves out.
-    lost: Vec<(EtcdCluster, NextPlan)>,
+    lost: Vec<LostEtcdCluster>,
     /// Whether the event also restores an etcd cluster without quorum.
     pub has_lost_part: bool,
     /// The etcd clusters that are between two stages, each with the event for the second.
@@ -146,8 +158,11 @@ impl OtherEtcdClusters {
             if is_lost && is_part {
                 others.has_lost_part = true;
             } else if is_lost {
-                let plan = next_plan(other, choice, history, &wanted);
-                others.lost.push((id.name.clone(), plan));
+                others.lost.push(LostEtcdCluster {
+                    name: id.name.clone(),
+                    diagnosis: cause_of_loss(other).filter(|_| !others.is_copied),
+                    plan: next_plan(other, choice, history, &wanted),
+                });
             } else if !is_part && other.lifecycle == Lifecycle::Running {
                 others.intact.push(id.clone());
                 if !recently_restored(&other.health.member_list, choice.advisor.now).is_empty() {
@@ -159,71 +174,94 @@ impl OtherEtcdClusters {
     }
 
     fn joining(&self) -> Joining {
-        let offers = self.lost.iter().filter_map(|(_, plan)| match plan {
+        let offers = self.lost.iter().filter_map(|lost| match &lost.plan {
             NextPlan::Joinable(offer) => Some(offer.clone()),
             NextPlan::Separate(_) | NextPlan::Impossible => None,
         });
         Joining {
             offers: offers.collect(),
-            reason: self.reason(),
             limit: self.limit,
         }
     }
 
-    /// Names the etcd clusters that keep a new etcd, in a whole sentence.
-    pub(super) fn describe_rivals(&self) -> Option<String> {
-        if self.rivals.is_empty() {
-            return None;
-        }
-        let names = join(&self.rivals);
-        Some(format!(
-            "etcd {names} is left as it is, with new data that nobody has accepted."
-        ))
+    /// Returns the events that can join another plan without a word of warning.
+    pub(super) fn routine_plans(&self) -> Vec<Event> {
+        let offers = self.joining().offers.into_iter().filter(Offer::is_routine);
+        offers.map(|offer| offer.event).collect()
     }
 
-    pub(crate) fn lost_names(&self) -> String {
-        join(self.lost.iter().map(|(name, _)| name))
+    /// Says what becomes of the etcd clusters that a plan leaves out, in whole sentences.
+    pub(super) fn describe(&self) -> Option<String> {
+        let mut sentences = Vec::new();
+        if !self.lost.is_empty() {
+            let (names, need) = (etcd_clusters_at_start(self.lost_names()), self.need());
+            let is = agree(self.lost.len(), "is", "are");
+            sentences.push(format!("{names} {need}, but {is} not in this plan."));
+        }
+        let intact = self.intact.iter().map(|id| &id.name);
+        let (rivals, kept): (Vec<_>, Vec<_>) = intact.partition(|name| self.rivals.contains(name));
+        for (names, data) in [
+            (kept, "data"),
+            (rivals, "new data, which nobody has accepted"),
+        ] {
+            if !names.is_empty() {
+                let keeps = agree(names.len(), "keeps its", "keep their");
+                sentences.push(format!("{} {keeps} {data}.", etcd_clusters_at_start(names)));
+            }
+        }
+        (!sentences.is_empty()).then(|| sentences.join(" "))
     }
 
-    /// Says why the etcd clusters in [`Self::lost_names`] need a restore.
-    pub(crate) fn reason(&self) -> &'static str {
-        if self.is_copied {
-            "also needs its copies"
-        } else {
-            "also lost quorum"
+    fn lost_names(&self) -> impl Iterator<Item = &EtcdCluster> {
+        self.lost.iter().map(|lost| &lost.name)
+    }
+
+    /// Says why the lost etcd clusters need a restore, worded to follow their names.
+    fn need(&self) -> String {
+        let first = self.lost.first().and_then(|lost| lost.diagnosis);
+        match first.filter(|_| self.lost.iter().all(|lost| lost.diagnosis == first)) {
+            Some(diagnosis) => diagnosis.predicate(self.lost.len()),
+            None => format!("{} a restore", agree(self.lost.len(), "needs", "need")),
         }
+    }
+
+    /// Names the lost etcd clusters and their need, worded to continue a sentence.
+    pub(super) fn describe_lost(&self) -> String {
+        format!("{} {}", etcd_clusters(self.lost_names()), self.need())
     }
 
     /// Returns the condition for starting the nodes, if there is one.
     pub(crate) fn before_start(&self) -> Option<Text> {
         if let Some(EtcdClusterId { name, .. }) = self.interrupted.first() {
-            return Some(text!["First finish the interrupted restore of etcd {name}"]);
+            return Some(text![
+                "First finish the interrupted restore of ",
+                etcd_clusters([name])
+            ]);
         }
         if self.lost.is_empty() {
             return None;
         }
-        let (names, reason) = (self.lost_names(), self.reason());
-        Some(text!["First restore etcd {names}, which {reason}"])
+        Some(text!["First restore ", etcd_clusters(self.lost_names())])
     }
 
     /// Returns the step that holds back kops while another restore has steps left.
     pub(crate) fn finish_step(&self) -> Option<Step> {
         if !self.waiting.is_empty() {
-            let names = join(self.waiting.iter().map(|(name, _)| name));
+            let names = etcd_clusters(self.waiting.iter().map(|(name, _)| name));
             return Some(Step::new(format!(
-                "Finish the restore of etcd {names} before you continue"
+                "Finish the restore of {names} before you continue"
             )));
         }
         let cluster = &self.restored.first()?.cluster;
-        let names = join(self.restored.iter().map(|id| &id.name));
+        let names = etcd_clusters(self.restored.iter().map(|id| &id.name));
         let status = Event {
             mode: Some(Mode::List),
             cluster: Some(cluster.to_string()),
             ..Event::default()
         };
         Some(Step::new(text![
-            "etcd {names} was restored too. Before you replace a node or run kops, check whether it \
-             has a member to replace or volumes to import: ",
+            "Before you replace a node or run kops, check whether the restore of {names} has left a \
+             member to replace or volumes to import: ",
             Remedy::send(status)
         ]))
     }
@@ -236,13 +274,13 @@ impl OtherEtcdClusters {
         let mut next = self.joining();
         if next.offers.is_empty() {
             next.offers
-                .extend(self.lost.iter().find_map(|(_, plan)| match plan {
+                .extend(self.lost.iter().find_map(|lost| match &lost.plan {
                     NextPlan::Separate(offer) => Some(offer.clone()),
                     NextPlan::Joinable(_) | NextPlan::Impossible => None,
                 }));
         }
         if next.offers.is_empty() {
-            let names = self.lost_names();
+            let names = etcd_clusters(self.lost_names());
             let limit = describe_time_limit(self.limit);
             if self.is_copied {
                 return Some(text![
@@ -268,9 +306,9 @@ impl OtherEtcdClusters {
     /// Returns the advice to finish another etcd cluster's interrupted restore.
     pub(crate) fn finish_interrupted(&self) -> Option<Text> {
         let id = self.interrupted.first()?;
-        let name = &id.name;
+        let name = etcd_clusters([&id.name]);
         Some(text![
-            "Do not start any node yet, because the restore of etcd {name} was interrupted. Keep \
+            "Do not start any node yet, because the restore of {name} was interrupted. Keep \
              these steps for later. To see how to finish it, ",
             Remedy::send(id.event(Mode::List))
         ])
@@ -279,13 +317,21 @@ impl OtherEtcdClusters {
     /// Returns the advice to apply the next second stage that is waiting.
     pub(crate) fn next_stage(&self) -> Option<Text> {
         let (name, event) = self.waiting.first()?;
-        let first_stage = join(event.stages.as_ref()?.first()?);
+        let first_stage = members(event.stages.as_ref()?.first()?);
+        let name = etcd_clusters([name]);
         Some(text![
-            "The restore of etcd {name} is not finished. Follow the steps until the nodes are \
-             running. Only when members {first_stage} of {name} are healthy, ",
+            "The restore of {name} is not finished. Follow the steps until the nodes are running. \
+             Only when its {first_stage} are healthy, ",
             Remedy::send(event.clone())
         ])
     }
+}
+
+fn cause_of_loss(other: &EtcdClusterEvidence<'_>) -> Option<Diagnosis> {
+    if other.catalog.live_data == LiveData::Replaced {
+        return Some(Need::Compare.into());
+    }
+    other.health.needs_recovery().then(|| Need::Restore.into())
 }
 
 /// Returns the time limit for the other etcd clusters. A point that was chosen over a later one also
@@ -387,12 +433,13 @@ fn next_plan(
     }
     let mut offer = advisor.offer(&best);
     if best.members.len() < best.entry.member_count && !best.is_searching {
-        offer.explanations.insert(0, describe(&best));
+        offer.explanations.insert(0, describe(&best, advisor.now));
     }
-    // Before anything is restored, that etcd cluster's own plan decides whether to offer `replace`.
+    // Until something is restored or a verdict proves a wipe, that etcd cluster's own plan decides
+    // whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();
-    if has_volumes && choice.is_applied && is_lost {
+    if (has_volumes && choice.is_applied && is_lost) || offer.follows_proven_wipe(other) {
         offer.replace(other.needs_restore(history.copies()));
     }
     if offer.explanations.iter().any(Text::requires_setting) {

@@ -2,7 +2,7 @@
 //! one etcd cluster usually wipes all, so one question covers those replaced in the same interval.
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
 
@@ -107,9 +107,10 @@ impl Question {
             plan: Some(Box::new(choice.advisor.request.original())),
             ..verify_event(other, slot)
         };
-        let (own, other) = (&self.etcd_cluster.name, &other.name);
+        let [own, other] = [&self.etcd_cluster, other].map(|id| etcd_clusters([&id.name]));
+        let slot = slot.readable();
         text![
-            "The data of etcd {own} was replaced, and that of etcd {other} may have been too. To \
+            "The data of {own} was replaced, and that of {other} may have been too. To \
              verify its point {slot} first, ",
             Remedy::send(verify)
         ]
@@ -131,7 +132,7 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     if !others.is_empty() || !parts.is_empty() {
         subject = text![
             " for ",
-            format_list(all.iter().map(|it| &it.etcd_cluster.name))
+            etcd_clusters(all.iter().map(|it| &it.etcd_cluster.name))
         ];
     }
     let old_data = own
@@ -146,7 +147,10 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     for intact in all.iter().filter(|it| it.is_intact) {
         let id = &intact.etcd_cluster;
         answers.push(text![
-            format!("To keep the new etcd {} without a restore, ", id.name),
+            format!(
+                "To keep the new data of {} without a restore, ",
+                etcd_clusters([&id.name])
+            ),
             accept_data(id),
             ". "
         ]);
@@ -157,6 +161,7 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
         ". For the earlier data, ",
         Remedy::send(old_data)
     ]);
+    let (old, new) = (old.readable(), new.readable());
     let question = text![
         "Decide which data you want",
         subject,

@@ -1,6 +1,8 @@
 //! Tells the operator how a plan's data compares with the other data that exists.
 
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
+use etcd_backup_contract::restore::NewerData;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{text, verify};
 use jiff::Timestamp;
@@ -22,7 +24,18 @@ use crate::restore::selection::latest::MAX_SKIPPED_SHOWN;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
 
-/// Names the newest data that the plan skips, or else the data of a deleted cluster.
+/// Returns the newest data that the plan skips.
+pub(super) fn newer(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<NewerData> {
+    situation
+        .catalog()
+        .newer_data(selection.data_time()?, &situation.wanted)
+}
+
+/// Names any other data that the operator may want. If the plan skips none, that is the data of a
+/// deleted cluster.
 pub(super) fn describe(
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
@@ -31,22 +44,25 @@ pub(super) fn describe(
         return Some("EC2 does not record how old a copy's data is.".to_owned());
     };
     let (catalog, wanted) = (situation.catalog(), &situation.wanted);
-    let mut sentences = Vec::from_iter(catalog.describe_skipped(time, wanted));
+    let has_newer = newer(situation, selection).is_some();
+    let mut sentences = Vec::new();
     let own = &situation.evidence.own.catalog;
     if situation.copies.is_some()
         && let Some(restored) = own.lineage.branch(None).restored_copy()
     {
         // After a failover, the copy is the last resort, and this region's points say why.
         let is_last_resort = own.recommend(&DataRequest::default()).is_none();
-        if is_last_resort {
-            sentences.extend(own.describe_skipped(time, wanted));
+        if is_last_resort && let Some(NewerData { name, drawback }) = own.newer_data(time, wanted) {
+            let reason = drawback.map(|it| format!(" ({it})")).unwrap_or_default();
+            sentences.push(text!["{name} of this region is newer{reason}"]);
         }
         // A source that nobody could stop has copies that are as new as this region's first point.
         let mut since_failover = own.newer_than(restored.slot.time());
-        if sentences.is_empty()
+        if !has_newer
+            && sentences.is_empty()
             && let Some(pending) = since_failover.find(|entry| entry.need == DataNeed::Waiting)
         {
-            let slot = Slot::at(pending.time);
+            let slot = format_utc(pending.time);
             sentences.push(text![
                 "This region's recovery point {slot} is pending, so you must wait to use it"
             ]);
@@ -54,14 +70,20 @@ pub(super) fn describe(
         // Such a source may also have rolled back, so that a later copy lacks the restored writes.
         let slot = restored.slot;
         if is_last_resort && slot.time() < time {
-            sentences.push(text!["The last failover restored the copy of {slot}"]);
+            sentences.push(text![
+                "The last failover restored the copy of ",
+                slot.readable()
+            ]);
         }
     }
     sentences.extend(describe_wanted(situation, selection, time));
     if !sentences.is_empty() {
         return Some(format!("{}.", Text::join(sentences, ". ").as_str()));
     }
-    let earlier = catalog.earlier_cluster.filter(|slot| slot.time() < time)?;
+    let earlier = catalog
+        .earlier_cluster
+        .filter(|slot| !has_newer && slot.time() < time)?;
+    let earlier = earlier.readable();
     Some(format!(
         "An earlier cluster of this name has recovery point {earlier}."
     ))
@@ -83,7 +105,7 @@ fn describe_wanted(
     let newest = catalog.newest_skipped(time, limit);
     let mut sentences = Vec::new();
     for best in catalog.best_of_today(limit) {
-        let slot = Slot::at(best.time);
+        let slot = format_utc(best.time);
         if newest.is_some_and(|newest| newest.time == best.time) {
             continue;
         }
@@ -101,7 +123,7 @@ fn describe_wanted(
     };
     let in_doubt = catalog.newer_than(time).find(is_in_doubt);
     if let Some(entry) = in_doubt.filter(|it| newest.is_none_or(|newest| newest.time != it.time)) {
-        let slot = Slot::at(entry.time);
+        let slot = format_utc(entry.time);
         sentences.push(text![
             "The unverified points up to {slot} may have later writes"
         ]);
@@ -111,10 +133,10 @@ fn describe_wanted(
         && (is_elsewhere || copy.slot.time() > time)
         && !of_today.any(|best| best.need == DataNeed::Nothing)
     {
-        sentences.push(text![format!(
-            "The last good data is the copy of {}",
-            copy.slot
-        )]);
+        sentences.push(text![
+            "The last good data is the copy of ",
+            copy.slot.readable()
+        ]);
     }
     sentences
 }
@@ -182,16 +204,22 @@ fn skipped_etcd_warning(
     }
     let steps = if situation.copies.is_some() {
         // Nothing can be accepted while the source is down.
-        let newest = Slot::at(catalog.newest()?).to_string();
+        let newest = Slot::at(catalog.newest()?);
+        let (time, newest) = (newest.readable(), newest.to_string());
         let plan = Remedy::send(situation.resolved.plan_point(&newest));
         [
-            text!["this skips a new etcd, which the `apply` of {newest} would keep"],
+            text!["this skips a new etcd, which the `apply` of {time} would keep"],
             text!["To get that event, whatever its plan advises, ", plan],
         ]
     } else {
         [
-            text!["this discards a new etcd, which `accept_data` would keep"],
-            text!["To do that instead, ", accept_data(id)],
+            text!["this discards the new etcd, which `accept_data` would keep"],
+            text![
+                "To do that for ",
+                etcd_clusters([&id.name]),
+                " instead, ",
+                accept_data(id)
+            ],
         ]
     };
     Some(id.warning(WarningType::WritesLost, Text::from_steps(steps)))
@@ -253,16 +281,20 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
     if skipped.is_empty() || (wanted.limit.is_none() && situation.prefers_older_data()) {
         return None;
     }
-    let branch = situation.catalog().lineage.branch(wanted.as_of());
+    let catalog = situation.catalog();
+    let branch = catalog.lineage.branch(wanted.as_of());
     let describe = |entry: &&DataEntry| {
-        let time = Slot::at(entry.time);
-        let reason = entry.flaw.clone().or_else(|| entry.drawback(&branch));
+        let time = Slot::at(entry.time).readable();
+        let drawback = || entry.drawback(&catalog.branch_for(entry, wanted));
+        let reason = entry.flaw.clone().or_else(drawback);
         reason.map_or(text!["{time}"], |reason| text!["{time} (", reason, ")"])
     };
     let reasons: Vec<Text> = skipped.iter().map(describe).collect();
     let until = describe_time_limit(wanted.limit);
     let mut message = text![
-        "newer data{until} was skipped: ",
+        "newer data of ",
+        Text::subject(id.name.as_str()),
+        "{until} was skipped: ",
         Text::join_limited(&reasons, MAX_SKIPPED_SHOWN, ", ")
     ];
     if let Some(unsupported) = skipped

@@ -5,6 +5,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, text};
 
@@ -43,7 +44,7 @@ pub(super) fn suggest(
         return None;
     }
     if let Some(advice) = instead_of_restore(situation, others) {
-        return Some(Suggestion::Other(advice));
+        return Some(Suggestion::NoRestore(advice));
     }
     if let Some(suggestion) = use_copies(situation) {
         return Some(suggestion);
@@ -76,7 +77,7 @@ pub(super) fn suggest_without_plan(
     let is_known =
         situation.request.is_main_implied || !situation.evidence.own.members().is_empty();
     if is_known && let Some(advice) = instead_of_restore(situation, others) {
-        return Some(Suggestion::Other(advice));
+        return Some(Suggestion::NoRestore(advice));
     }
     use_copies(situation).or_else(|| {
         situation.diagnosis.as_ref()?;
@@ -112,9 +113,10 @@ fn after_apply(stage: usize, stages: &Stages, others: &OtherEtcdClusters) -> Opt
     if stage == 1
         && let Some(advice) = others.next_plan()
     {
-        let (names, reason) = (others.lost_names(), others.reason());
         return Some(text![
-            "Do not start any node yet, because etcd {names} {reason}. Keep these steps for later. ",
+            "Do not start any node yet, because ",
+            others.describe_lost(),
+            ". Keep these steps for later. ",
             advice
         ]);
     }
@@ -145,7 +147,7 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     let keeps_rival = situation.evidence.own.runs_rival() && branch.rival().is_some();
     let needs_restore = situation.needs_restore() && !keeps_rival;
     if !is_rollback && !needs_restore && has_lost_other {
-        let name = &diagnosis.health.etcd_cluster.name;
+        let name = etcd_clusters_at_start([&diagnosis.health.etcd_cluster.name]);
         let advice = text![
             "{name} needs no restore. Only a deliberate rollback needs ",
             field!(restore.etcd_cluster),
@@ -239,23 +241,30 @@ fn offer_better_data(
     let drawback = selected
         .filter(|selected| selected.time >= best.entry.time)
         .and_then(|selected| selected.drawback(&chosen.unwrap_or(branch)));
+    let description = offer::describe(best, situation.now);
     let reason = match drawback {
-        _ if best.is_searching && !is_selected => offer::describe(best),
+        _ if best.is_searching && !is_selected => description,
         Some(drawback) if !is_selected => {
-            text!["Skip this data: ", drawback, ". ", offer::describe(best)]
+            text!["Avoid that backup, because ", drawback, ". ", description]
         }
         Some(drawback) if best.verify.is_some() => {
-            text!["Do not rely on this data yet: ", drawback]
+            text!["Do not rely on that backup yet, because ", drawback]
         }
-        Some(_) if best.members.len() < best.entry.member_count => text![
-            "Not every member's snapshot is usable. ",
-            offer::describe(best)
-        ],
+        Some(_) if best.members.len() < best.entry.member_count => {
+            text!["Not every member's snapshot is usable. ", description]
+        }
         None if is_selected && best.verify.is_some() => {
             "Only an earlier point can show that etcd was not wiped before this one".into()
         }
-        None if is_selected => "Restore the members together".into(),
-        _ => offer::describe(best),
+        None if is_selected && !selection.sources.covers_all_members() => {
+            let (named, all) = (
+                selection.sources.members.len(),
+                selection.sources.expected.len(),
+            );
+            text!["This covers only {named} of {all} members, which must be restored together"]
+        }
+        None if is_selected => "The members must be restored together".into(),
+        _ => description,
     };
     offer.explanations.insert(0, reason);
     // Verification may yet show that a repair is enough, and `replace` would overrule that.

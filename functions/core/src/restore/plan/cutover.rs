@@ -8,9 +8,10 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 
 use super::context::RestoreContext;
+use crate::model::catalog::LiveData;
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::ec2::shared_warning::SharedWarnings;
-use crate::model::ec2::volume::is_blank;
+use crate::model::ec2::volume::{Volume, is_blank};
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::members::lost::MemberLoss;
 use crate::model::volume_plan::changed_members::ChangedMembers;
@@ -121,13 +122,24 @@ fn blank_volume_warning(context: &RestoreContext<'_>) -> Option<Warning> {
     {
         return None;
     }
+    let own = &context.situation.evidence.own;
+    let has_joined = |volume: &Volume| {
+        own.catalog.live_data == LiveData::Continues
+            && own.health.volumes_with_data.contains(&volume.id)
+            && own
+                .points
+                .iter()
+                .flat_map(|point| &point.snapshots)
+                .any(|backup| backup.volume.id == volume.id && backup.position().is_some())
+            && context.situation.copies.is_none()
+    };
     let mut blank = BTreeSet::new();
     for source in &context.sources.members {
         let member_ref = context.sources.member_ref(source.member());
         for volume in claiming_volumes(context.volumes, &member_ref) {
             // A failover begins with blank volumes that no node has attached.
             let is_expected = source.snapshot.copied_from.is_some() && !volume.is_attached();
-            if is_blank(volume, source.snapshot.started) && !is_expected {
+            if is_blank(volume, source.snapshot.started) && !is_expected && !has_joined(volume) {
                 blank.insert((source.member(), &volume.id));
             }
         }

@@ -1,7 +1,7 @@
 //! Refusals for a later stage of a restore. That stage's members may join only after the first
 //! stage is running, and only if no running etcd has newer data.
 
-use etcd_backup_contract::advice::{Remedy, field_error, join};
+use etcd_backup_contract::advice::{Remedy, Text, field_error, join, merge_messages};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 use jiff::SignedDuration;
@@ -52,13 +52,13 @@ pub(super) fn refusals(
     if !request.allows(AllowedRisk::Attached) {
         refusals.extend(attached_retired_refusals(context));
     }
-    let not_running: Vec<String> = members
+    let not_running: Vec<Text> = members
         .iter()
         .filter(|member| member.stage < apply.stage)
         .filter_map(|member| not_running_reason(context, member))
         .collect();
     if !not_running.is_empty() {
-        refusals.push(quorum_not_up_refusal(&not_running));
+        refusals.push(quorum_not_up_refusal(not_running));
     }
     refusals
 }
@@ -122,12 +122,13 @@ fn attached_retired_refusals(context: &RestoreContext<'_>) -> Vec<Refusal> {
 }
 
 /// Explains why an earlier-stage member cannot be running yet, based on its volume.
-fn not_running_reason(context: &RestoreContext<'_>, member: &MemberRestorePlan) -> Option<String> {
+fn not_running_reason(context: &RestoreContext<'_>, member: &MemberRestorePlan) -> Option<Text> {
     let member_ref = &member.member_ref;
     if member.state != MemberRestoreState::Live {
-        return Some(format!(
-            "{member_ref} has no volume from this restore yet: apply the first stage"
-        ));
+        return Some(text![
+            "Apply the first stage, because it has no volume yet for ",
+            Text::subject(member_ref.to_string())
+        ]);
     }
     let created = member.created.as_ref()?;
     let volume = context
@@ -140,18 +141,19 @@ fn not_running_reason(context: &RestoreContext<'_>, member: &MemberRestorePlan) 
     if attached_long_enough || context.request.allows(AllowedRisk::Unattached) {
         return None;
     }
-    Some(format!(
-        "{created} of {member_ref} has not yet been attached for {} s",
-        MIN_ATTACHED_TIME.as_secs()
-    ))
+    let seconds = MIN_ATTACHED_TIME.as_secs();
+    Some(text![
+        "No node has had ",
+        member_ref.volume_subject(created, &[]),
+        " attached for {seconds} s"
+    ])
 }
 
-fn quorum_not_up_refusal(reasons: &[String]) -> Refusal {
-    let reasons = reasons.join("; ");
+fn quorum_not_up_refusal(reasons: Vec<Text>) -> Refusal {
     let message = text![
-        "the first-stage members must be running and healthy before the others can join: \
-         {reasons}. Start their control-plane nodes, wait until etcdctl reports each as healthy, \
-         and ",
+        "the first-stage members must be running and healthy before the others can join. ",
+        Text::join(merge_messages(reasons, |reason| reason), ". "),
+        ". Start the control-plane nodes, wait until etcdctl reports those members as healthy, and ",
         Remedy::again(),
         ". To skip this check, set ",
         field!(restore.allow_unattached),

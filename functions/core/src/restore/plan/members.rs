@@ -234,7 +234,7 @@ fn member_claimed_refusal(
     let replace = Remedy::PlanAgain(enabled_flag(field!(restore.replace)));
     let advice = if context.request.is_later_stage() {
         text![
-            "This stage does not retire volumes. Remove the volume's etcd and `Name` tags, and ",
+            "This stage does not retire volumes. Remove the etcd and `Name` tags there, and ",
             Remedy::again(),
             "; or ",
             Remedy::Undo,
@@ -243,47 +243,28 @@ fn member_claimed_refusal(
         ]
     } else if context.situation.is_lost() {
         text![
-            "Too few members still have their data to form a quorum. To retire this volume and \
-             restore all members, ",
+            "Too few members still have their data to form a quorum. To restore all of them, ",
             replace
         ]
     } else {
         text![
             "Restore only if you need to roll etcd back, or if too few members still have their \
-             data to form a quorum. In that case, to retire this volume, ",
+             data to form a quorum. In that case, ",
             replace
         ]
     };
-    let message = text![
-        format!(
-            "{member_ref} already has a volume, {} ({}). ",
-            volume.id,
-            describe_state(volume)
-        ),
-        advice
-    ];
+    let subject = member_ref.volume_subject(&volume.id, &[]);
+    let message = text!["the restore would have to retire ", subject, ". ", advice];
     Refusal::new(RefusalKind::MemberClaimed, message)
 }
 
 fn attached_volume_refusal(member_ref: &MemberRef, volume: &Volume) -> Refusal {
     let message = text![
-        format!(
-            "{} has the tags of {member_ref} and is {}: etcd may be running on it. Set its \
-             control-plane node's Auto Scaling group to 0 and wait until the volume is \
-             `available`, or set ",
-            volume.id,
-            describe_state(volume)
-        ),
+        "etcd may be running on ",
+        member_ref.volume_subject(&volume.id, &volume.attached_to),
+        ". Set each such node's Auto Scaling group to 0 and wait until its volumes are \
+         `available`, or set ",
         field!(restore.allow_attached),
     ];
     Refusal::new(RefusalKind::VolumeAttached, message)
-}
-
-/// Describes the volume's state and the instances that it is attached to.
-fn describe_state(volume: &Volume) -> String {
-    let mut parts = vec![format!("`{}`", volume.state)];
-    for instance in &volume.attached_to {
-        parts.push(format!("attached to {instance}"));
-    }
-    parts.join(", ")
 }

@@ -87,6 +87,12 @@ impl RestorePlan {
         self.advice.lacks_permission_check = true;
     }
 
+    /// Records the objections that EC2 has raised in a dry run, if any.
+    pub fn add_dry_run(&mut self, objections: Vec<Warning>) {
+        self.advice.highlights.is_permitted = objections.is_empty();
+        self.warnings.extend(objections);
+    }
+
     /// Returns the volumes created by earlier attempts.
     #[must_use]
     pub fn created_volumes(&self) -> NewVolumeIds {

@@ -1,16 +1,17 @@
 //! Combines the results and refusals of an event's parts into one response.
 
-use etcd_backup_contract::advice::{Remedy, Steps};
+use etcd_backup_contract::advice::{Fields, Part, Remedy, Steps};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, RestoreResult};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
+use serde::Deserialize as _;
 
 use super::next_steps::{steps_after_apply, steps_for_plan};
 use super::report::{UndoOutcome, report_applied, report_undo};
 use crate::model::ec2::volume::Volume;
-use crate::restore::advice::joint_plan::JointAdvice;
+use crate::restore::advice::joint_plan::{JointAdvice, for_parts};
 use crate::restore::apply::progress::ApplyProgress;
 use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::request::joint::EventPart;
@@ -33,17 +34,19 @@ pub fn accept_all<R, T>(
                 events.push(part.event.clone());
             }
             Err(refusal) if parts.len() == 1 => return Err(refusal),
-            Err(refusal) => match refusals.iter_mut().find(|(known, _)| *known == refusal) {
-                Some((_, names)) => names.push(printable::value(part.event.part_name())),
-                None => refusals.push((refusal, vec![printable::value(part.event.part_name())])),
-            },
+            Err(refusal) => {
+                let refusal = with_whole_event(&refusal, part, parts);
+                let name = printable::value(part.event.part_name());
+                match refusals.iter_mut().find(|(known, _)| *known == refusal) {
+                    Some((_, names)) => names.push(name),
+                    None => refusals.push((refusal, vec![name])),
+                }
+            }
         }
     }
     let messages = refusals
         .into_iter()
-        .map(|(Refusal { kind, message }, names)| {
-            Refusal::new(kind, text!["For ", format_list(names), ": ", message])
-        });
+        .map(|(refusal, names)| Refusal::new(refusal.kind, for_parts(names, &refusal.message)));
     let Some(refusal) = Refusal::combine(&messages.collect::<Vec<_>>()) else {
         return Ok(accepted);
     };
@@ -56,13 +59,39 @@ pub fn accept_all<R, T>(
     if is_second_stage && is_shared {
         return Err(refusal);
     }
-    let names = format_list(events.iter().map(Event::part_name));
+    let names = etcd_clusters(events.iter().map(Event::part_name));
     let others = Event::join(events).map(|event| Event {
         mode: event.mode.or(Some(Mode::Plan)),
         ..event
     });
     Err(refusal
         .and(others.map(|event| text!["To continue with only {names}, ", Remedy::send(event)])))
+}
+
+/// Replaces the advice to correct a name with the corrected event, which keeps the other parts.
+fn with_whole_event<R>(refusal: &Refusal, own: &EventPart<R>, all: &[EventPart<R>]) -> Refusal {
+    let correct = |fields: &Fields| {
+        let names = Event::deserialize(&fields.0).ok()?;
+        let own_name = names.etcd_cluster?;
+        Event::join(all.iter().map(|part| {
+            let mut event = part.event.clone();
+            event.cluster = names.cluster.clone().or(event.cluster);
+            if part.event == own.event {
+                event.etcd_cluster = Some(own_name.clone());
+            }
+            event.mode = event.mode.or(Some(Mode::Plan));
+            event
+        }))
+    };
+    let message = refusal.message.map_parts(|part| {
+        if let Part::Do(Remedy::Again(fields)) = part
+            && let Some(event) = correct(fields)
+        {
+            return Remedy::send(event).into();
+        }
+        part.clone()
+    });
+    Refusal::new(refusal.kind, message)
 }
 
 /// Why one part of an undo has no plan.
@@ -159,6 +188,7 @@ pub fn join_plans(plans: &[&RestorePlan], mut results: Vec<RestoreResult>) -> Re
     RestoreResult {
         apply: applies.and_then(Event::join),
         suggestion: advice.suggestion(),
+        discouraged: plans.iter().any(|plan| plan.advice.is_discouraged),
         next_steps: steps_for_plan(plans),
         ..join_results(results)
     }
@@ -259,6 +289,7 @@ fn join_results(mut results: Vec<RestoreResult>) -> RestoreResult {
     for result in &mut results {
         (result.apply, result.then, result.suggestion) = (None, None, None);
         result.next_steps = Steps::default();
+        result.discouraged = false;
     }
     let mut joint = results.remove(0);
     for part in &mut results {

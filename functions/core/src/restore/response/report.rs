@@ -37,10 +37,11 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
         add_details(step, plan, volumes);
     }
     result.next_steps = steps_for_plan(&[plan]);
-    result.diagnosis = plan.advice.diagnosis.render();
-    result
+    result.highlights.clone_from(&plan.advice.highlights);
+    result.diagnosis = result
         .highlights
-        .clone_from(&plan.advice.diagnosis.highlights);
+        .describe(&result.cluster, &result.etcd_cluster);
+    result.discouraged = plan.advice.is_discouraged;
     result.refusals.clone_from(&plan.refusals);
     result.suggestion.clone_from(&plan.advice.suggestion);
     if plan.refusals.is_empty() {
@@ -296,6 +297,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         diagnosis: None,
         highlights: Highlights::default(),
         suggestion: None,
+        discouraged: false,
         next_steps: Steps::default(),
         warnings: Vec::new(),
         apply: None,

@@ -139,11 +139,14 @@ fn select_members<'a>(
             source.zone.clone_from(zone);
         }
     }
+    // A point from between the stages has the restored etcd's own revisions.
+    let is_later = |point: &RecoveryPoint| point.slot.time() > request.id.planned_at();
+    let earlier_points = &points.newest_first[points.newest_first.partition_point(is_later)..];
     Ok(RestoreSelection {
         slot: Some(point.slot),
         skew: skew(selected.iter().map(|snapshot| snapshot.started)),
         start_order: find_start_order(&selected, expected.len()),
-        rollback: find_revision_rollback(&selected, points.newest_first, point.slot),
+        rollback: find_revision_rollback(&selected, earlier_points, point.slot),
         superseded,
         refusals,
         ..RestoreSelection::new(sources)

@@ -163,5 +163,5 @@ impl<'a> ZoneGuesser<'a> {
 }
 
 pub(crate) fn guessed_zone_caution(field: FieldName) -> Text {
-    text![field, " is a guess: check the cluster spec"]
+    text![field, " is a guess to check in the cluster spec"]
 }

@@ -143,7 +143,8 @@ fn terminated_node_is_omitted_from_stop_steps() {
     let plan = plan(&observed, &replace_request(), &settings(), now()).expect("a plan");
     let before = plan.render_steps_before().concat();
     assert!(
-        before.contains("masters-b (i-b)")
+        before.contains("masters-b")
+            && before.contains("i-b")
             && !before.contains("i-a")
             && !before.contains("masters-a"),
         "{before}"

@@ -41,7 +41,7 @@ fn advice_between_stages_includes_second_stage_event() {
     ];
     let advice = advice_for(&volumes);
     let (_, events) = advice
-        .split_once("To undo it, send this to the `restore` function: ")
+        .split_once("send this to the `restore` function: ")
         .expect("an event");
     let (undo, rest) = events
         .split_once(". To continue ")

@@ -215,7 +215,7 @@ fn attached_volume_requires_allow_attached() {
             snapshots.clone(),
         );
         assert!(
-            refusal.starts_with("VolumeAttached: vol-a") && refusal.contains("`in-use`"),
+            refusal.starts_with("VolumeAttached: ") && refusal.contains("vol-a"),
             "{refusal}"
         );
         let plan = plan_restore(

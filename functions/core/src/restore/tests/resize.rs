@@ -153,7 +153,7 @@ fn resize_adds_file_system_and_spec_steps() {
     let steps = [
         "Start all",
         "With kops older than 1.21, grow",
-        "Check that members with equal revisions have equal hashes",
+        "When all members run, check",
         "Set `volumeSize: 40` for each member of `main`",
     ];
     let plan = plan_restore(&request_with_size(40), old_volumes(), snapshots());
@@ -197,7 +197,7 @@ fn second_stage_reads_size_from_volumes() {
     let steps = [
         "Start all",
         "With kops older than 1.21, grow",
-        "Check that members with equal revisions have equal hashes",
+        "When all members run, check",
         "Set `volumeSize: 40`",
     ];
     assert!(

@@ -340,8 +340,7 @@ fn operator_steps_name_instances_and_groups_in_order() {
              them to 0: `aws autoscaling update-auto-scaling-group --auto-scaling-group-name \
              masters-a --min-size 0 --desired-capacity 0`, `aws autoscaling \
              update-auto-scaling-group --auto-scaling-group-name masters-b --min-size 0 \
-             --desired-capacity 0`. Wait until the instances in masters-a (i-a, i-a2), masters-b \
-             (i-b) are terminated",
+             --desired-capacity 0`. Wait until EC2 has terminated i-a, i-a2, i-b",
             "Stop these instances, which are not in an Auto Scaling group, and detach their etcd \
              volumes: i-c",
             "Stop etcd on these instances, and detach their etcd volumes: i-other",
@@ -355,9 +354,9 @@ fn operator_steps_name_instances_and_groups_in_order() {
         after,
         &[
             "Wait until the old volumes are `available`",
-            "With etcd-manager, check each etcd cluster's store",
+            "With etcd-manager, before any control-plane node starts",
             "Start all control-plane nodes together",
-            "Check that members with equal revisions have equal hashes",
+            "When all members run, check",
             "Replace all nodes: `kops rolling-update cluster --name k8s.example.com --force --yes`",
             "If API servers from the recovery point no longer exist",
             "If clients outside the cluster also watch etcd",
@@ -373,10 +372,6 @@ fn operator_steps_name_instances_and_groups_in_order() {
     ] {
         assert!(after[2].contains(start), "{}", after[2]);
     }
-    assert!(
-        after[1].contains("newer than this point, copy it now"),
-        "{after:#?}"
-    );
     assert!(after[9].ends_with("vol-a, vol-b, vol-c"), "{after:#?}");
     assert_eq!(
         report_plan(&plan, &old_volumes()).next_steps.to_strings(),

@@ -117,7 +117,7 @@ fn latest_skips_unusable_points_with_reason() {
         let (slot, warnings) = slot_and_warnings(plan);
         assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1), "{reason}");
         assert!(
-            warnings[0].contains(&format!("{NEWEST_SLOT} ({reason}")),
+            warnings[0].contains(&format!("2026-11-23 03:00 UTC ({reason}")),
             "{warnings:?}"
         );
     }

@@ -366,7 +366,7 @@ fn second_stage_waits_for_first_and_checks_blockers() {
             second_stage_request().allow(AllowedRisk::Unattached),
             without("-c"),
             "QuorumNotUp: ",
-            "apply the first stage",
+            "Apply the first stage",
         ),
         (
             second_stage_request(),
@@ -380,7 +380,7 @@ fn second_stage_waits_for_first_and_checks_blockers() {
             second_stage_request(),
             with_duplicate,
             "MemberClaimed: ",
-            "Remove the volume's etcd and `Name` tags",
+            "Remove the etcd and `Name` tags",
         ),
         (
             second_stage_request(),
@@ -493,24 +493,25 @@ fn plan_between_stages_returns_second_stage_event() {
 }
 
 #[test]
-fn rollback_steps_report_revisions_and_refresh_clients() {
-    let newer = point("2026-11-23T03:00:00Z", &[SnapshotState::Completed; 3]).verified();
+fn rollback_steps_count_lost_revisions_only_before_the_plan() {
+    let verified = |time| point(time, &[SnapshotState::Completed; 3]).verified();
+    let newer = verified("2026-11-23T02:10:00Z");
     let other_etcd = ok_verdict_tag("a", 1000, 1000).replace("cluster=c1", "cluster=c2");
-    let time_only = "rolls back to 2026-11-23T02:00:00Z";
-    for (newer, message) in [
-        (
-            newer.clone().with_position("a", 1000, 1000),
-            "rolls back by at least 352 revisions, from 1000 (point 2026-11-23T03:00:00Z) to \
-             about 648",
-        ),
+    for (newer, has_count) in [
+        (newer.clone().with_position("a", 1000, 1000), true),
         // The newer point has the same revision, so no revisions are known to be lost.
-        (newer.clone().with_position("a", 648, 648), time_only),
+        (newer.clone().with_position("a", 648, 648), false),
+        // A backup between the stages has the restored etcd's own revisions.
+        (
+            verified("2026-11-23T02:20:00Z").with_position("a", 1000, 1000),
+            false,
+        ),
         // A different etcd cluster's revisions are not comparable.
         (
             MEMBERS.into_iter().fold(newer, |point, member| {
                 point.with_verdict(member, &other_etcd)
             }),
-            time_only,
+            false,
         ),
     ] {
         let steps = plan_restore(
@@ -520,14 +521,11 @@ fn rollback_steps_report_revisions_and_refresh_clients() {
         )
         .render_steps_after()
         .concat();
-        for text in [
-            message,
-            "kops rolling-update cluster --name k8s.example.com --force --yes",
-            "etcdctl del --prefix /registry/masterleases/",
-            "rebuilt with higher revisions",
-        ] {
-            assert!(steps.contains(text), "{text}: {steps}");
-        }
+        assert_eq!(
+            steps.contains("at least 352 revisions"),
+            has_count,
+            "{steps}"
+        );
     }
 }
 

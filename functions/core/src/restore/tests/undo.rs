@@ -64,7 +64,7 @@ fn undo_reinstates_old_and_retires_new_volumes() {
     // A second undo has nothing to do.
     let again = expect_one_undo_refusal(&undo_request_for(&["a"]), after);
     assert!(
-        again.starts_with("NothingToUndo: vol-new-a of member a of main"),
+        again.starts_with("NothingToUndo: ") && again.contains("vol-new-a"),
         "{again}"
     );
 }
@@ -77,7 +77,7 @@ fn no_volume_warning_ignores_unretired_old_volume() {
                 .expect("a plan")
                 .warnings,
             WarningType::NotFound,
-            "leaves them without one",
+            "without a volume",
         )
     };
     assert!(
@@ -222,7 +222,7 @@ fn attached_restored_volume_blocks_undo() {
                 vec![retired_volume("a"), attached],
             );
             assert!(
-                refusal.starts_with("VolumeAttached: vol-new-a is `in-use`"),
+                refusal.starts_with("VolumeAttached: ") && refusal.contains("vol-new-a"),
                 "{refusal}"
             );
         }
@@ -379,7 +379,7 @@ fn deleted_restored_volume_does_not_block_others() {
         has_warning(
             &plan.warnings,
             WarningType::NotFound,
-            "vol-new-b of member b is gone"
+            "no longer has vol-new-b"
         ),
         "{:?}",
         plan.warnings

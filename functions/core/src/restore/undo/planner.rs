@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::printable;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::warning::WarningType;
+use etcd_backup_contract::{printable, text};
 
 use super::blockers::undo_blockers;
 use super::member::{is_lost, plan_member};
@@ -17,9 +18,10 @@ use super::risks::undo_warnings;
 use super::steps::describe_empty_etcd;
 use super::undo_plan::find_old_volumes;
 use super::undo_plan::{MemberUndoPlan, UndoPlan};
-use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::ids::{MemberRef, VolumeId};
+use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
+use crate::model::kops::discovery::volume_etcd_cluster;
+use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::restores::joint::{other_undo_events, undo_events_around};
 use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::observed::RestoreObservation;
@@ -65,7 +67,11 @@ pub fn plan_undo(
     }
 
     warnings.extend(undo_warnings(etcd_cluster, &members, observed));
+    let health = assess(observed, etcd_cluster);
     Ok(UndoPlan {
+        layout: health.layout,
+        etcdctl: health.etcdctl,
+        lost_others: lost_others(observed, etcd_cluster),
         etcd_cluster: etcd_cluster.clone(),
         nodes: AffectedNodes::all(observed, &[]),
         may_start_empty: describe_empty_etcd(observed, &members),
@@ -75,6 +81,31 @@ pub fn plan_undo(
         requested_old,
         warnings,
     })
+}
+
+fn assess<'a>(observed: &'a RestoreObservation, id: &EtcdClusterId) -> MembershipHealth<'a> {
+    let signals = HealthSignals::from_volumes(&observed.volumes);
+    MembershipHealth::assess(id, signals, observed.snapshots.points(id))
+}
+
+fn lost_others(observed: &RestoreObservation, own: &EtcdClusterId) -> Vec<EtcdCluster> {
+    let mut others: BTreeSet<_> = observed
+        .volumes
+        .iter()
+        .filter_map(volume_etcd_cluster)
+        .collect();
+    others.extend(
+        observed
+            .snapshots
+            .classified()
+            .etcd_clusters()
+            .into_iter()
+            .cloned(),
+    );
+    others.retain(|other| {
+        other.cluster == own.cluster && other != own && assess(observed, other).needs_recovery()
+    });
+    others.into_iter().map(|other| other.name).collect()
 }
 
 /// Returns the events that undo the same restore in the other etcd clusters, and any other restore
@@ -112,7 +143,7 @@ fn other_parts(
 struct PartitionedMembers {
     to_undo: Vec<MemberUndoPlan>,
     /// An explanation for each member that needs no change.
-    nothing_to_undo: Vec<String>,
+    nothing_to_undo: Vec<Text>,
     refusals: Vec<Refusal>,
 }
 
@@ -121,7 +152,7 @@ struct MissingRestoredVolume {
     /// The refusal to use if no other volume in the request is known to come from a restore.
     refusal: Refusal,
     /// The nothing-to-undo message to use if another volume is known to come from a restore.
-    message: String,
+    message: Text,
 }
 
 fn partition_members(
@@ -142,13 +173,16 @@ fn partition_members(
                 partitioned.to_undo.push(undo.restored);
                 partitioned.to_undo.extend(undo.joining_empty);
             }
-            Err(refusal) if is_lost(volumes, &member_ref, new) => lost.push(MissingRestoredVolume {
-                refusal,
-                message: format!(
-                    "{new} of member {member} is gone, and there is no old volume to switch back \
-                     to"
-                ),
-            }),
+            Err(refusal) if is_lost(volumes, &member_ref, new) => {
+                lost.push(MissingRestoredVolume {
+                    refusal,
+                    message: text![
+                        "EC2 no longer has ",
+                        member_ref.volume_subject(new, &[]),
+                        ", and there is no old volume to switch back to"
+                    ],
+                });
+            }
             Err(refusal) => partitioned.refusals.push(refusal),
         }
     }
@@ -169,13 +203,17 @@ fn partition_members(
 
 /// Explains why a restored volume is retired already: an undo withdrew it, or a later restore
 /// replaced it.
-fn already_retired_message(volumes: &[Volume], member_ref: &MemberRef, new: &VolumeId) -> String {
+fn already_retired_message(volumes: &[Volume], member_ref: &MemberRef, new: &VolumeId) -> Text {
     let volume = volumes.iter().find(|volume| volume.id == *new);
-    match volume.and_then(Volume::replacement) {
-        Some(later) => format!(
-            "a later restore has replaced {new} of {member_ref} with {}: undo that restore first",
-            printable::value(later)
-        ),
-        None => format!("{new} of {member_ref} has already been undone: it is retired"),
-    }
+    let subject = member_ref.volume_subject(new, &[]);
+    let Some(later) = volume.and_then(Volume::replacement) else {
+        return text!["an earlier undo has already retired ", subject];
+    };
+    text![
+        "a later restore has replaced ",
+        subject,
+        " with ",
+        Text::subject(printable::value(later).to_string()),
+        ": undo that restore first"
+    ]
 }

@@ -1,7 +1,8 @@
 //! Warnings about an undo that is allowed to proceed.
 
-use etcd_backup_contract::advice::join;
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{humanize, text};
 
 use super::undo_plan::MemberUndoPlan;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
@@ -23,7 +24,11 @@ pub(super) fn undo_warnings(
         }
     }
 
-    let message = "everything written to the restored volumes since the apply is lost";
+    let message = text![
+        "everything written to the restored volumes of ",
+        Text::subject(etcd_cluster.name.as_str()),
+        " since the apply is lost"
+    ];
     warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     let restored = members.iter().filter_map(|it| it.new.as_ref()).collect();
     let lineage = Lineage::without_volumes(points, LineageSources::default());
@@ -37,11 +42,16 @@ pub(super) fn undo_warnings(
         .map(|member| &member.member_ref.member)
         .collect();
     if !without_volume.is_empty() {
-        let message = format!(
-            "these members had no volume before the restore, so the undo leaves them without one: \
-             {}. kops would create blank ones",
-            join(without_volume)
+        let members = format!(
+            "{} of {}",
+            humanize::members(without_volume),
+            etcd_cluster.name
         );
+        let message = text![
+            "the undo leaves ",
+            Text::subject(members),
+            " without a volume, as before the restore. kops would create blank ones"
+        ];
         warnings.push(etcd_cluster.warning(WarningType::NotFound, message));
     }
     warnings

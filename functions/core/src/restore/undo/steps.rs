@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::advice::{Step, Steps, Text, join};
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
@@ -15,6 +15,7 @@ use crate::model::ec2::volume::is_blank;
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::raft::quorum;
+use crate::model::restores::checks::{StartedMembers, check_etcd};
 use crate::model::restores::closing_steps::resume_kops_step;
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::check_store_step;
@@ -34,9 +35,9 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         let Some(reason) = plan.may_start_empty else {
             continue;
         };
-        let name = &plan.etcd_cluster.name;
+        let name = etcd_clusters([&plan.etcd_cluster.name]);
         let step = Step::new(format!(
-            "Unless you want what etcd {name} has written to the old volumes, keep kops paused \
+            "Unless you want what {name} has written to the old volumes, keep kops paused \
                  and the control-plane nodes stopped, and plan another restore instead of the next \
                  steps"
         ));
@@ -53,13 +54,18 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         ));
         steps.push(terraform_step(&members));
     } else {
-        steps.push(check_store_step());
-        let mut start = first.nodes.start_all_step();
-        start.what = text![
-            "First restore any other lost etcd cluster of this cluster. ",
-            start.what
-        ];
+        steps.extend(check_store_step(cluster, first.layout));
+        let mut start = if plans.iter().any(|plan| plan.members.len() > 1) {
+            first.nodes.start_all_step()
+        } else {
+            first.nodes.start_single_step()
+        };
+        if let Some(condition) = lost_others_condition(plans) {
+            start.what = condition.and(Some(start.what));
+        }
         steps.push(start);
+        let reinstated: Vec<_> = plans.iter().map(|plan| reinstated_members(plan)).collect();
+        steps.push(Step::new(check_etcd(first.etcdctl, &reinstated)));
         steps.push(terraform_step(&members));
         steps.push(resume_kops_step(cluster, &BTreeSet::new()));
         steps.push(Step::new(text![
@@ -72,6 +78,29 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         "The restored volumes are retired, not deleted: {restored}"
     )));
     steps.into_iter().collect()
+}
+
+/// The nodes start all etcd clusters at once.
+fn lost_others_condition(plans: &[&UndoPlan]) -> Option<Text> {
+    let mut lost = plans.first()?.lost_others.clone();
+    lost.retain(|name| plans.iter().all(|plan| plan.etcd_cluster.name != *name));
+    if lost.is_empty() {
+        return None;
+    }
+    let names = etcd_clusters(&lost);
+    Some(text![
+        "If {names} should exist, restore that first, because too few volumes remain"
+    ])
+}
+
+/// No backup shows how far the old volumes had got, so there is no revision to expect.
+fn reinstated_members(plan: &UndoPlan) -> StartedMembers {
+    let members = plan.members.iter().map(|it| it.member_ref.member.clone());
+    StartedMembers {
+        etcd_cluster: plan.etcd_cluster.name.clone(),
+        members: members.collect(),
+        revision: None,
+    }
 }
 
 /// Returns the events for the etcd clusters that stay on restored volumes after this undo.
@@ -93,8 +122,8 @@ pub(crate) fn describe_left_out(plans: &[&UndoPlan]) -> Option<Text> {
     if left_out.is_empty() {
         return None;
     }
-    let names = format_list(left_out.iter().map(Event::part_name));
-    Some(text!["This does not undo the restore of etcd {names}"])
+    let names = etcd_clusters(left_out.iter().map(Event::part_name));
+    Some(text!["This does not undo the restore of {names}"])
 }
 
 fn other_parts_step(plans: &[&UndoPlan]) -> Option<Step> {

@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
-use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone};
+use crate::model::ec2::ids::{
+    EtcdCluster, EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId, Zone,
+};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::acceptance::ExpectedVolume;
 use crate::model::kops::discovery::{claiming_volumes, claims_member};
+use crate::model::raft::etcdctl::EtcdctlVersion;
 use crate::model::restore_tags::retirement::{self, TagChange, decode_saved_tags};
 use crate::model::restores::in_progress::concurrent_restore_volumes;
 use crate::restore::advice::steps::nodes::AffectedNodes;
@@ -38,6 +42,11 @@ pub struct UndoPlan {
     pub(crate) may_start_empty: Option<&'static str>,
     /// The events that take the cluster's other etcd clusters off their restored volumes.
     pub(crate) other_parts: Vec<Event>,
+    /// The cluster's other etcd clusters that have too few volumes for a quorum.
+    pub(crate) lost_others: Vec<EtcdCluster>,
+    /// The program that runs etcd, if the latest point shows it.
+    pub(crate) layout: Option<Layout>,
+    pub(crate) etcdctl: EtcdctlVersion,
 }
 
 /// The undo plan for one member.
@@ -73,13 +82,12 @@ impl MemberUndoPlan {
         let volume = volumes
             .iter()
             .find(|volume| self.is_new(&volume.id) && volume.is_attached())?;
-        let instances = join(&volume.attached_to);
         let message = text![
-            format!(
-                "{} is `{}` ({instances}): set its control-plane node's Auto Scaling group to 0, \
-                 wait until it is `available`, and ",
-                volume.id, volume.state
-            ),
+            "etcd may be running on ",
+            self.member_ref
+                .volume_subject(&volume.id, &volume.attached_to),
+            ". Set each such node's Auto Scaling group to 0, wait until its volumes are \
+             `available`, and ",
             Remedy::again(),
         ];
         Some(Refusal::new(RefusalKind::VolumeAttached, message))

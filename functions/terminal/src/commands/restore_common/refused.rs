@@ -6,7 +6,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{NextAction, RestoreResult};
-use etcd_backup_contract::warning::{Warning, dedup_warnings};
+use etcd_backup_contract::warning::{Warning, merge_warnings};
 
 use super::sections::{
     WITH_DETAILS, render_headline, render_members, render_refusals, render_steps,
@@ -40,7 +40,7 @@ struct RefusedPlan<'a> {
     /// The distinct refusal kinds, excluding the refusal for attached volumes. If attached volumes
     /// are the only blocker, the plan's steps explain how to stop the nodes.
     reasons: Vec<RefusalKind>,
-    warnings: Vec<&'a Warning>,
+    warnings: Vec<Warning>,
     /// The command that created the plan.
     current: CommandLine,
     verbose: bool,
@@ -85,7 +85,7 @@ impl<'a> RefusedPlan<'a> {
         Self {
             result,
             reasons,
-            warnings: dedup_warnings(&result.warnings),
+            warnings: merge_warnings(&result.warnings),
             current,
             verbose: session.options.verbose,
         }
@@ -132,7 +132,7 @@ impl<'a> RefusedPlan<'a> {
         if detail.has_table {
             render_members(&mut screen, self.result);
         }
-        screen.warn(self.warnings[..detail.warnings].iter().copied());
+        screen.warn(&self.warnings[..detail.warnings]);
         if let Some(omitted) = self.omission_note(detail) {
             screen.paragraph(omitted);
         }
@@ -168,7 +168,7 @@ impl<'a> RefusedPlan<'a> {
 
     fn shown_refusals(&self, detail: DetailLevel) -> Vec<Refusal> {
         let kinds = &self.reasons[..detail.reasons];
-        let mut shown = self.result.refusals.clone();
+        let mut shown = Refusal::merge(&self.result.refusals);
         if !self.verbose {
             shown.retain(|refusal| kinds.contains(&refusal.kind));
         }

@@ -1,6 +1,6 @@
 //! Renders a valid plan, or a finished apply or undo.
 
-use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::restore::{NextAction, Outcome, Response, RestoreResult};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::WarningType;
@@ -87,9 +87,10 @@ fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
 
 fn is_advised_against(result: &RestoreResult) -> bool {
     let mut warnings = result.warnings.iter();
+    let is_replaced = warnings.any(|warning| warning.kind == WarningType::DataReplaced);
+    let has_question = result.suggestion.iter().any(Text::is_question);
     result.outcome == Outcome::Planned
-        && result.suggests_other_data()
-        && warnings.any(|warning| warning.kind == WarningType::DataReplaced)
+        && (has_question || (is_replaced && result.suggests_other_data()))
 }
 
 fn suggest_status(screen: &mut Screen, result: &RestoreResult) {

@@ -21,7 +21,7 @@ pub(super) fn render_headline(result: &RestoreResult) -> Screen {
         Tone::Bad => HeadlineTone::Bad,
     };
     let mut screen = Screen::new(tone, text);
-    for diagnosis in result.parts().filter_map(|part| part.diagnosis.as_ref()) {
+    if let Some(diagnosis) = result.describe_diagnosis() {
         screen.paragraph(diagnosis.trim_end_matches('.'));
     }
     screen

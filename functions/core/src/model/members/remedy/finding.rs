@@ -114,7 +114,12 @@ impl MembershipHealth<'_> {
                 ]
             }
             ClusterFinding::NoProgress(WriteStall { from, to }) => text![
-                "No member wrote anything between {from} and {to}, although enough volumes are \
+                format!(
+                    "No member wrote anything between {} and {}",
+                    from.readable(),
+                    to.readable()
+                ),
+                ", although enough volumes are \
                  attached and intact. Do not restore, which would bring back the same files. Read \
                  `/var/log/etcd.log` and `/var/log/kube-apiserver.log` on the control-plane nodes"
             ],

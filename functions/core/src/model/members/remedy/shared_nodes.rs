@@ -175,8 +175,10 @@ impl<'a> SharedNodes<'a> {
         if let Some(first) = steps.first_mut()
             && starts_nodes
             && self.has_detached_restored_volume()
+            && let Some(check) =
+                check_store_step(&self.target.etcd_cluster.cluster, self.target.layout)
         {
-            *first = check_store_step().what.and(Some(&*first));
+            *first = check.what.and(Some(&*first));
         }
         steps
     }

@@ -220,7 +220,7 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
 
     let members = humanize::members(faults.iter().map(|fault| &fault.member));
     let mut sentences = vec![text![
-        "No node is running for {members}. Do not restore: the volumes have etcd's newest data"
+        "No node is running for {members}. Do not restore: the volumes are still there"
     ]];
     for fault in faults {
         if let FaultCause::NodeInactive(node) = &fault.cause {
@@ -243,7 +243,7 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
     if faults.iter().any(has_no_group) {
         sentences.push(text![
             "If a control-plane Auto Scaling group is missing, check that the cluster spec still \
-             lists its member, and let kops recreate it: ",
+             lists its member. Unless you failed over to another region, let kops recreate it: ",
             commands::kops("update", &etcd_cluster.cluster, &["--yes"])
         ]);
     }
@@ -280,7 +280,7 @@ fn detached_volume_steps(faults: &[&HealthFault]) -> Vec<Text> {
     let members = humanize::members(faults.iter().map(|fault| &fault.member));
     vec![text![
         "No node has attached the volume of {members}. The nodes may still be booting. Do not \
-         restore: the volumes have etcd's newest data. If they are still detached in ten minutes, \
+         restore: the volumes are still there. If they are still detached in ten minutes, \
          check that the control-plane nodes run, and read their logs (",
         links::DETACHED_VOLUMES,
         ")"
@@ -466,11 +466,26 @@ fn affected_nodes<'t>(faults: &[&'t HealthFault]) -> BTreeSet<&'t InstanceId> {
         .collect()
 }
 
-/// Describes each member's fault.
+/// Describes each fault once, with the members that have it.
 pub(super) fn describe_faults(faults: &[&HealthFault]) -> Text {
-    let sentences = faults
-        .iter()
-        .map(|fault| format!("Member {}: {}", fault.member, fault.describe()));
+    let mut groups: Vec<Vec<&HealthFault>> = Vec::new();
+    for fault in faults {
+        match groups
+            .iter_mut()
+            .find(|group| group[0].describe() == fault.describe())
+        {
+            Some(group) => group.push(fault),
+            None => groups.push(vec![fault]),
+        }
+    }
+    let sentences = groups.iter().map(|group| {
+        let fault = group[0].describe();
+        if let [only] = group.as_slice() {
+            return format!("Member {}: {fault}", only.member);
+        }
+        let members = humanize::members(group.iter().map(|fault| &fault.member));
+        format!("Each of {members}: {fault}")
+    });
     Text::join(sentences, ". ")
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::text;
 
 use super::nodes::AffectedNodes;
@@ -58,8 +59,12 @@ pub(crate) struct CutoverFacts {
     /// The changes to the cluster spec that kops needs before it runs again.
     pub(super) spec_changes: Vec<Step>,
     pub(super) resized: Option<ResizedMembers>,
-    /// How far etcd goes back. `None` if less than a quorum is restored, so that it does not.
-    pub(super) rollback: Option<String>,
+    /// Whether etcd goes back, which it does not if less than a quorum is restored.
+    pub(super) is_rollback: bool,
+    /// How many revisions that loses, if a newer point shows it.
+    pub(super) lost_revisions: Option<String>,
+    /// The highest revision among the first stage's snapshots, if it is known.
+    pub(super) revision: Option<i64>,
     pub(super) terraform: TerraformStateUpdate,
     pub(super) joining_empty: BTreeSet<Member>,
     /// The step that rejoins those members on blank volumes.
@@ -133,7 +138,9 @@ impl CutoverFacts {
             finish_other: others.finish_step(),
             spec_changes,
             resized,
-            rollback: describe_rollback(selection),
+            is_rollback: sources.members.len() >= quorum(sources.expected.len()),
+            lost_revisions: selection.rollback.map(|it| describe_rollback(id, it)),
+            revision: first_stage_revision(sources, stages),
             terraform: TerraformStateUpdate::new(plans, volumes),
             joining_empty: sources.joining_empty.clone(),
             replace_members: replace_members_step(layout, sources),
@@ -160,23 +167,19 @@ fn cluster_layout(observed: &RestoreObservation, sources: &RestoreSources<'_>) -
     common_layout(restored.chain(latest.map(ManagedSnapshot::verification_for_display)))
 }
 
-fn describe_rollback(selection: &RestoreSelection<'_>) -> Option<String> {
-    let sources = &selection.sources;
-    if sources.members.len() < quorum(sources.expected.len()) {
-        return None;
-    }
-    let name = &sources.etcd_cluster.name;
-    if let Some(RevisionRollback { to, newest, from }) = selection.rollback {
-        let lost_revisions = from - to;
-        return Some(format!(
-            "{name} rolls back by at least {lost_revisions} revisions, from {from} (point {newest}) \
-             to about {to}"
-        ));
-    }
-    Some(match selection.slot {
-        Some(slot) => format!("{name} rolls back to {slot}"),
-        None => format!("{name} rolls back to when the snapshot was taken"),
-    })
+fn describe_rollback(id: &EtcdClusterId, rollback: RevisionRollback) -> String {
+    let RevisionRollback { to, newest, from } = rollback;
+    let (name, lost, newest) = (
+        etcd_clusters_at_start([&id.name]),
+        from - to,
+        newest.readable(),
+    );
+    format!("{name} rolls back by at least {lost} revisions, from {from} at {newest} to about {to}")
+}
+
+fn first_stage_revision(sources: &RestoreSources<'_>, stages: &Stages) -> Option<i64> {
+    let revision = |member| sources.find(member)?.verification()?.position?.revision;
+    stages.0.first()?.iter().filter_map(revision).max()
 }
 
 fn replace_members_step(layout: Option<Layout>, sources: &RestoreSources<'_>) -> Option<Step> {

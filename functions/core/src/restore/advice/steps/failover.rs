@@ -1,7 +1,7 @@
 //! Operator steps for a restore from scheduled copies. The cluster may never have run in this
 //! region.
 
-use etcd_backup_contract::advice::{Remedy, Step};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::{field, links, text};
 
 use crate::model::ec2::ids::Region;
@@ -31,16 +31,8 @@ pub(super) fn create_cluster_step() -> Step {
 }
 
 /// In a new store, kops writes only `etcd-cluster-spec` (run with kops 1.36.2).
-pub(super) fn write_marker_step(names: &str) -> Step {
-    Step::new(text![
-        "With etcd-manager, write `control/etcd-cluster-created` to the store of {names} \
-         before any control-plane node starts, and delete any `control/<time>/_command.json` (",
-        links::DESTRUCTIVE_ACTIONS,
-        ")",
-    ])
-    .with_details(
-        "kops does not write that marker. Without it, etcd-manager discards the restored data",
-    )
+pub(super) fn write_marker_advice() -> Text {
+    "kops does not write `etcd-cluster-created` to a new store, so you must write it".into()
 }
 
 pub(super) fn start_nodes_step() -> Step {

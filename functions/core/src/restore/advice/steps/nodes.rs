@@ -116,7 +116,7 @@ impl AffectedNodes {
     }
 
     /// Returns the step that starts the node of a single-member etcd cluster.
-    pub(super) fn start_single_step(&self) -> Step {
+    pub(crate) fn start_single_step(&self) -> Step {
         start_step(text!["Start the control-plane node"], &self.control_plane)
     }
 
@@ -140,7 +140,7 @@ fn stop_groups_step(nodes: &[ControlPlaneNode]) -> Option<Step> {
     for (group, instances) in instances_by_group(nodes) {
         if !instances.is_empty() {
             commands.push(resize_command(group, STOPPED_SIZE));
-            described.push(format!("{group} ({})", join(instances)));
+            described.extend(instances);
         }
     }
     if commands.is_empty() {
@@ -151,10 +151,10 @@ fn stop_groups_step(nodes: &[ControlPlaneNode]) -> Option<Step> {
          to 0: ",
         Text::join(commands, ", ")
     ]);
-    let described = described.join(", ");
+    let described = join(described);
     Some(step.with_details(text![
-        "Wait until the instances in {described} are terminated. kops' lifecycle hook delays that \
-         by minutes, unless you terminate them yourself"
+        "Wait until EC2 has terminated {described}. kops' lifecycle hook delays that by \
+         minutes, unless you terminate them yourself"
     ]))
 }
 

@@ -5,17 +5,17 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Shell, Step, Text, Tool, join};
 use etcd_backup_contract::findings::Layout;
-use etcd_backup_contract::humanize::format_list;
+use etcd_backup_contract::humanize::{etcd_clusters, format_list};
 use etcd_backup_contract::{links, text};
 
 use super::facts::CutoverFacts;
 use super::failover;
 use super::nodes::AffectedNodes;
 use super::terraform::update_state_step;
-use crate::model::ec2::ids::{Region, VolumeId, Zone};
+use crate::model::ec2::ids::{Member, Region, VolumeId, Zone};
+use crate::model::restores::checks::{StartedMembers, check_etcd, check_members};
 use crate::model::restores::closing_steps::{
-    check_etcd_advice, remove_leases_step, replace_nodes_step, restart_external_clients_step,
-    resume_kops_step,
+    remove_leases_step, replace_nodes_step, restart_external_clients_step, resume_kops_step,
 };
 use crate::model::store::before_start::check_store_step;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
@@ -110,7 +110,7 @@ impl<'a> Cutover<'a> {
         }
         let named = distinct.into_iter().map(|(mut step, parts)| {
             if self.parts.len() > 1 {
-                step.what = text!["For etcd ", names(parts), ": ", step.what];
+                step.what = text!["For ", names(parts), ": ", step.what];
             }
             step
         });
@@ -132,16 +132,7 @@ impl<'a> Cutover<'a> {
         let left_attached = self.facts().flat_map(|part| &part.left_attached);
         let mut steps = Vec::from_iter(self.facts().find_map(|part| part.left_out.clone()));
         steps.extend(wait_for_detach_step(left_attached));
-        let (copied, local): (Vec<_>, Vec<_>) = self
-            .facts()
-            .filter(|part| part.layout != Some(Layout::Protokube))
-            .partition(|part| part.copied_from.is_some());
-        if !copied.is_empty() {
-            steps.push(failover::write_marker_step(&names(copied)));
-        }
-        if !local.is_empty() {
-            steps.push(prepare_store_step());
-        }
+        steps.extend(self.store_step());
         let mut start = self.start_nodes_step();
         if let Some(condition) = self.facts().find_map(|part| part.before_start.clone()) {
             start.what = condition.and(Some(start.what));
@@ -149,6 +140,19 @@ impl<'a> Cutover<'a> {
         steps.push(start);
         steps.extend(self.of_each(|part| part.stranded.remove_members.clone()));
         steps
+    }
+
+    /// Returns the step that checks the store, and saves a newer backup or writes the marker.
+    fn store_step(&self) -> Option<Step> {
+        let mut layouts = self.facts().map(|part| part.layout);
+        let layout = layouts.find(|layout| *layout != Some(Layout::Protokube))?;
+        let mut step = check_store_step(&self.first().etcd_cluster.cluster, layout)?;
+        let addition = match self.copied_from() {
+            Some(_) => failover::write_marker_advice(),
+            None => save_newer_backup_advice(),
+        };
+        step.what = step.what.and(Some(addition));
+        Some(step)
     }
 
     fn start_nodes_step(&self) -> Step {
@@ -170,29 +174,47 @@ impl<'a> Cutover<'a> {
 
     /// Returns the step that applies the second stage once the first is healthy.
     fn second_stage_step(&self) -> Step {
-        let staged = self.facts().filter(|part| part.stages.len() > 1);
-        let first_stages = staged
-            .clone()
-            .map(|part| format!("{} of {}", join(&part.stages[0]), part.etcd_cluster.name));
+        let first_stages = self.started_members(|part| part.stages[0].iter().cloned().collect());
         let step = Step::new(text![
-            "Wait until the first-stage members are healthy: ",
-            format_list(first_stages),
-            ". Check that ",
-            self.first().etcdctl.health_instructions(&names(staged)),
-            ". Only then, to tag the other members' volumes, ",
+            check_members(self.first().etcdctl, &first_stages),
+            ". Only when these first-stage members are healthy, ",
             Remedy::NextStage
         ]);
         step.with_details(text![
-            "This is refused until the first-stage volumes have been attached for a minute. Do not \
-             add the tags manually: a member that starts too early can make another hang with no \
-             error. ",
+            "That tags the other members' volumes. Do not tag them yourself: a member that starts \
+             too early can make another hang. ",
             undo_advice()
         ])
     }
 
+    fn started_members(
+        &self,
+        members: impl Fn(&CutoverFacts) -> BTreeSet<Member>,
+    ) -> Vec<StartedMembers> {
+        let started = self.facts().map(|part| StartedMembers {
+            etcd_cluster: part.etcd_cluster.name.clone(),
+            members: members(part),
+            revision: part.revision,
+        });
+        started.collect()
+    }
+
+    fn check_step(&self) -> Step {
+        let restored = self.started_members(|part| part.stages.concat().into_iter().collect());
+        let is_complete = self
+            .facts()
+            .zip(&restored)
+            .all(|(part, it)| it.members.len() == part.member_count);
+        let check = if is_complete {
+            check_etcd
+        } else {
+            check_members
+        };
+        Step::new(check(self.first().etcdctl, &restored)).with_details(undo_advice())
+    }
+
     fn closing_steps(&self) -> Vec<Step> {
-        let check = check_etcd_advice(self.first().etcdctl, &names(self.facts()));
-        let mut steps = vec![Step::new(check).with_details(undo_advice())];
+        let mut steps = vec![self.check_step()];
         steps.extend(self.facts().find_map(|part| part.finish_other.clone()));
         let replace_members = self.of_each(|part| part.replace_members.clone());
         if replace_members.is_empty() {
@@ -217,8 +239,7 @@ impl<'a> Cutover<'a> {
 
     /// Returns the steps for the clients of the etcd clusters that are rolled back.
     fn client_refresh_steps(&self) -> Vec<Step> {
-        let rollbacks: Vec<&String> = self.facts().flat_map(|part| &part.rollback).collect();
-        if rollbacks.is_empty() {
+        if !self.facts().any(|part| part.is_rollback) {
             return Vec::new();
         }
         let instruction = match self.copied_from() {
@@ -228,9 +249,11 @@ impl<'a> Cutover<'a> {
             None => "Replace all nodes",
         };
         let mut replace = replace_nodes_step(&self.first().etcd_cluster.cluster, instruction);
-        replace.details = replace.details.and(Some(format_list(rollbacks)));
+        for part in self.facts() {
+            replace.details = replace.details.and(part.lost_revisions.clone());
+        }
         let mut steps = vec![replace];
-        let is_main = |part: &&CutoverFacts| part.etcd_cluster.is_main() && part.rollback.is_some();
+        let is_main = |part: &&CutoverFacts| part.etcd_cluster.is_main() && part.is_rollback;
         if let Some(main) = self.facts().find(is_main) {
             steps.extend(
                 main.copied_from
@@ -264,7 +287,7 @@ impl<'a> Cutover<'a> {
 }
 
 fn names<'a>(parts: impl IntoIterator<Item = &'a CutoverFacts>) -> String {
-    format_list(parts.into_iter().map(|part| &part.etcd_cluster.name))
+    etcd_clusters(parts.into_iter().map(|part| &part.etcd_cluster.name))
 }
 
 /// Returns the step that applies the plan, or first creates a new one if this one is refused.
@@ -325,10 +348,9 @@ pub(crate) fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
     ])
 }
 
-/// Returns the step that checks the store and saves a newer backup. For backups over an hour old,
-/// etcd-manager keeps only the first of each hour (`pkg/backupcontroller/cleanup.go`). The store's
-/// location is unknown here, so the command has placeholders.
-fn prepare_store_step() -> Step {
+/// For backups over an hour old, etcd-manager keeps only the first of each hour
+/// (`pkg/backupcontroller/cleanup.go`).
+fn save_newer_backup_advice() -> Text {
     let copy = [
         "s3",
         "cp",
@@ -336,15 +358,13 @@ fn prepare_store_step() -> Step {
         "s3://STORE/BACKUP/",
         "s3://STORE/saved-BACKUP/",
     ];
-    let mut step = check_store_step();
-    step.what.push(text![
-        ". If you may want a backup that is newer than this point, copy it now, \
-         because etcd-manager may delete it on startup (",
+    text![
+        "If you may want a newer backup from STORE, copy its folder BACKUP now, because \
+         etcd-manager may delete it (",
         links::NEWER_STORE_BACKUP,
         "): ",
         Shell::new(Tool::Aws, copy)
-    ]);
-    step
+    ]
 }
 
 fn undo_advice() -> Text {

@@ -146,7 +146,7 @@ impl Account {
             JointOperation::List(request) => {
                 let response = Response::List(self.list(&request));
                 return Ok(Reply {
-                    summary: summary::restore::summarize(&response, event, now()),
+                    summary: summary::rules::summarize_and_check(&response, event, now()),
                     result: None,
                 });
             }
@@ -173,7 +173,7 @@ impl Account {
         validate_result(&result);
         let response = Response::Restore(Box::new(result.clone()));
         Ok(Reply {
-            summary: summary::restore::summarize(&response, event, now()),
+            summary: summary::rules::summarize_and_check(&response, event, now()),
             result: Some(result),
         })
     }

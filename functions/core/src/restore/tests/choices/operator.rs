@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
 use etcd_backup_contract::summary::READ_WARNINGS;
 use etcd_backup_contract::warning::WarningType;
@@ -19,6 +20,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::fixtures::main_etcd_cluster;
 use crate::model::point::by_time;
 use crate::restore::ListRequest;
+use crate::summary::rules::limited_words;
 
 /// More events than two etcd clusters need, even if every point must be verified.
 const MAX_EVENTS: usize = 20;
@@ -282,24 +284,7 @@ impl<'a> Operator<'a> {
         } else {
             READ_WARNINGS
         };
-        let mut limited = format!("{summary} {ending}");
-        for part in plan.parts() {
-            let losses = plan.warnings.iter().filter(|it| {
-                it.kind == WarningType::WritesLost
-                    && it.etcd_cluster.as_ref() == Some(&part.etcd_cluster)
-            });
-            let quoted = losses.map(|it| format!("Warning: {}.", it.message.first_step().as_str()));
-            let (skipped, unverified) = (&part.highlights.skipped, &part.highlights.unverified);
-            let named = [skipped, unverified, &part.highlights.kept]
-                .into_iter()
-                .flatten()
-                .cloned();
-            for lost_data in quoted.chain(named) {
-                let named = format!("For {}: {lost_data}", part.etcd_cluster);
-                limited = limited.replacen(&named, "", 1).replacen(&lost_data, "", 1);
-            }
-        }
-        if limited.split_whitespace().count() > MAX_SUMMARY_WORDS {
+        if limited_words(&format!("{summary} {ending}"), plan) > MAX_SUMMARY_WORDS {
             self.complaints.insert("a summary is too long");
         }
         // The advice for several etcd clusters may be too long.
@@ -336,7 +321,7 @@ impl<'a> Operator<'a> {
         }
         let is_corrupt = |hour| self.account.is_known_corrupt(place, hour);
         let skipped = reference::skipped(self.incident, self.question.way, hour, is_corrupt);
-        let is_named = |hour: &u8| summary.contains(&time(*hour, 0).to_string());
+        let is_named = |hour: &u8| summary.contains(&format_utc(time(*hour, 0)));
         let is_final =
             plan.etcd_cluster == "main" && summary.contains("the event under `apply` to");
         if is_final && !skipped.is_empty() && !skipped.iter().any(is_named) {

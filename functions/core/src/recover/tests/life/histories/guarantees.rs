@@ -1,5 +1,6 @@
 //! The guarantees about data, judged by the writes that each volume and snapshot really holds.
 
+use etcd_backup_contract::humanize::format_utc;
 use std::collections::BTreeSet;
 use std::iter::successors;
 
@@ -223,7 +224,7 @@ impl History {
     fn names_data(&self, conversation: &Conversation, best: &UsablePoint) -> bool {
         self.usable_points_and_copies().iter().any(|point| {
             self.last_wanted(point.last_write) >= Some(best.last_write)
-                && conversation.summaries.contains(&point.slot.to_string())
+                && conversation.summaries.contains(&format_utc(point.slot))
         })
     }
 
@@ -539,7 +540,8 @@ impl History {
             }
             _ => return None,
         };
-        (!said.contains(&point.to_string())).then_some(said)
+        let is_named = said.contains(&point.to_string()) || said.contains(&format_utc(point));
+        (!is_named).then_some(said)
     }
 
     /// Checks guarantee 5.

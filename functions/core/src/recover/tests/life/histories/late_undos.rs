@@ -1,5 +1,6 @@
 //! Checks that leaving behind more than a day of writes is never silent.
 
+use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::notification::DataReplaced;
 use jiff::{SignedDuration, Timestamp};
 
@@ -104,7 +105,7 @@ impl History {
         let is_visible = undo.is_last_of(&self.leftovers.switches)
             || switches.any(|switch| switch.at == undo.at && self.is_backed_up(switch));
         let last = undo.left.last().filter(|_| is_visible)?;
-        let is_named = conversation.summaries.contains(&last.to_string())
+        let is_named = conversation.summaries.contains(&format_utc(*last))
             || conversation.point() == Some(*last);
         (!is_named).then_some(Fault::SilentUndo)
     }
@@ -127,7 +128,7 @@ impl History {
             return Some(Fault::NoUndoAlarm);
         }
         let is_of_copies = rollback.plan.as_ref()?.source_region.is_some();
-        let is_named = rollback.summaries.contains(&copied.last()?.to_string());
+        let is_named = rollback.summaries.contains(&format_utc(*copied.last()?));
         (is_of_copies && !is_named).then_some(Fault::SilentUndo)
     }
 }

@@ -1,5 +1,6 @@
 //! Histories with a standby that matter, but that a sample of the generated ones may miss.
 
+use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::warning::WarningType;
@@ -123,7 +124,7 @@ fn rollback_to_before_a_failback_names_the_copy() {
     let (rollback, _) = back.first_event(Way::Rollback).unwrap();
     let at = Some((copy - SignedDuration::from_mins(1)).to_string());
     let conversation = back.converse(Event { at, ..rollback }.into());
-    assert!(conversation.summaries.contains(&copy.to_string()));
+    assert!(conversation.summaries.contains(&format_utc(copy)));
     let warnings = conversation.plan.unwrap().warnings;
     assert!(
         warnings
@@ -319,7 +320,7 @@ fn plan_of_a_later_copy_names_the_one_that_the_failover_restored() {
     }
     let conversation = wiped.converse(Event::default().into());
     assert!(conversation.point() > Some(restored));
-    assert!(conversation.summaries.contains(&restored.to_string()));
+    assert!(conversation.summaries.contains(&format_utc(restored)));
 }
 
 #[test]

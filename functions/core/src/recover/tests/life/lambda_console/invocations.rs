@@ -34,7 +34,7 @@ impl ClusterLifecycle {
                 let list = self.list(&request);
                 return Ok(Reply {
                     suggestion: list.suggestion.clone(),
-                    summary: summary::restore::summarize(&Response::List(list), event, now),
+                    summary: summary::rules::summarize_and_check(&Response::List(list), event, now),
                     result: None,
                 });
             }
@@ -60,7 +60,7 @@ impl ClusterLifecycle {
         };
         let response = Response::Restore(Box::new(result.clone()));
         Ok(Reply {
-            summary: summary::restore::summarize(&response, event, now),
+            summary: summary::rules::summarize_and_check(&response, event, now),
             suggestion: result.suggestion.clone(),
             result: Some(result),
         })

@@ -1,0 +1,218 @@
+//! The facts of a plan's diagnosis, and how a joint plan states each of them once.
+
+use std::collections::BTreeSet;
+
+use super::{Event, NextAction, RestoreResult};
+use crate::diagnosis::Diagnosis;
+use crate::humanize::{agree, etcd_clusters, etcd_clusters_at_start};
+
+/// What a plan's diagnosis consists of. The strings are whole sentences.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Highlights {
+    /// The state of the etcd cluster.
+    pub state: Option<EtcdState>,
+    /// Whether a repair would keep the data that the restore discards.
+    pub is_repairable: bool,
+    /// What becomes of the etcd clusters that the plan leaves out.
+    pub others: Option<String>,
+    /// The plan events of those that need a restore, if this one must be planned again anyway.
+    pub joining: Vec<Event>,
+    /// The newest data that the restore skips.
+    pub newer: Option<NewerData>,
+    /// Any other data that it skips and that the operator may want.
+    pub skipped: Option<String>,
+    /// The new volumes that the restore takes for blank, although they may hold newer data.
+    pub unverified: Option<String>,
+    /// How this region's data compares with the scheduled copies, if both are candidates.
+    pub other_history: Option<String>,
+    /// The members whose volumes in another etcd cluster stay in another zone.
+    pub split_zones: Option<String>,
+    /// The evidence that the state does not take into account.
+    pub not_checked: Option<String>,
+    /// Whether EC2 has confirmed in a dry run that no policy denies the restore.
+    pub is_permitted: bool,
+}
+
+/// A backup that is newer than the restored one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct NewerData {
+    /// The start of a sentence that names it.
+    pub name: String,
+    /// Why it is not simply restored instead, if there is a reason.
+    pub drawback: Option<String>,
+}
+
+impl NewerData {
+    /// Returns a sentence without a final period.
+    #[must_use]
+    pub fn describe(&self) -> String {
+        match &self.drawback {
+            Some(drawback) => format!("{} is newer, but {drawback}", self.name),
+            None => format!("{} is newer", self.name),
+        }
+    }
+}
+
+/// The state of an etcd cluster, as far as a plan can see it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum EtcdState {
+    /// A restore would be a deliberate rollback.
+    NoFailedMember,
+    /// It has this problem.
+    Diagnosed(Diagnosis),
+}
+
+impl EtcdState {
+    /// Returns what follows the names of this many etcd clusters.
+    #[must_use]
+    pub fn predicate(self, count: usize) -> String {
+        match self {
+            Self::NoFailedMember => format!("{} no failed member", agree(count, "shows", "show")),
+            Self::Diagnosed(diagnosis) => diagnosis.predicate(count),
+        }
+    }
+}
+
+impl Highlights {
+    /// Returns the diagnosis of one etcd cluster, for the field of that name.
+    #[must_use]
+    pub fn describe(&self, cluster: &str, etcd_cluster: &str) -> Option<String> {
+        let name = etcd_clusters_at_start([etcd_cluster]);
+        let state = self
+            .state
+            .map(|state| format!("{name} of {cluster} {}.", state.predicate(1)));
+        let newer = self.newer.as_ref().map(|it| format!("{}.", it.describe()));
+        let sentences = state.into_iter().chain(self.repair());
+        join_sentences(sentences.chain(self.details(newer)))
+    }
+
+    fn repair(&self) -> Option<String> {
+        self.is_repairable
+            .then(|| "A repair would keep the data.".to_owned())
+    }
+
+    fn details(&self, newer: Option<String>) -> Vec<String> {
+        let details = [
+            self.others.clone(),
+            newer,
+            self.skipped.clone(),
+            self.other_history.clone(),
+            self.not_checked.clone(),
+        ];
+        details.into_iter().flatten().collect()
+    }
+}
+
+impl RestoreResult {
+    /// Returns the diagnosis of all parts, worded to follow the headline.
+    #[must_use]
+    pub fn describe_diagnosis(&self) -> Option<String> {
+        // A response that was read from JSON has only the text.
+        if self
+            .parts()
+            .all(|part| part.highlights == Highlights::default())
+        {
+            return join_sentences(self.parts().filter_map(|part| part.diagnosis.clone()));
+        }
+        let details = self.of_each_part(|part| part.highlights.details(self.describe_newer(part)));
+        let sentences = self.describe_states().into_iter().chain(details);
+        join_sentences(sentences.chain(self.describe_dry_run()))
+    }
+
+    /// Returns the state of all parts, worded to follow the headline.
+    #[must_use]
+    pub fn describe_states(&self) -> Option<String> {
+        let mut sentences = Vec::new();
+        let count = self.parts().count();
+        if self
+            .parts()
+            .all(|part| part.highlights.state == self.highlights.state)
+        {
+            let subject = agree(count, "etcd", "The etcd clusters");
+            let state = self.highlights.state?;
+            sentences.push(format!("{subject} {}.", state.predicate(count)));
+        } else {
+            for part in self.parts() {
+                let name = etcd_clusters_at_start([&part.etcd_cluster]);
+                let state = part.highlights.state;
+                sentences.extend(state.map(|state| format!("{name} {}.", state.predicate(1))));
+            }
+        }
+        sentences.extend(self.of_each_part(|part| Vec::from_iter(part.highlights.repair())));
+        join_sentences(sentences)
+    }
+
+    /// Names the newest data that a part skips. All parts that skip the same time get the same
+    /// sentence, with the reason of each.
+    #[must_use]
+    pub fn describe_newer(&self, part: &Self) -> Option<String> {
+        let own = part.highlights.newer.as_ref()?;
+        let all = self
+            .parts()
+            .filter(|it| self.advises_against(it) == self.advises_against(part))
+            .filter_map(|it| Some((&it.etcd_cluster, it.highlights.newer.as_ref()?)));
+        let same_time: Vec<_> = all.filter(|(_, newer)| newer.name == own.name).collect();
+        let mut shared = own.clone();
+        if same_time.iter().any(|(_, newer)| *newer != own) {
+            let drawbacks = same_time.iter().filter_map(|(name, newer)| {
+                Some(format!(
+                    "for {} {}",
+                    etcd_clusters([name]),
+                    newer.drawback.as_ref()?
+                ))
+            });
+            shared.drawback = Some(drawbacks.collect::<Vec<_>>().join(", and "));
+        }
+        Some(format!("{}.", shared.describe()))
+    }
+
+    /// Reports a successful dry run, unless the operator needs another plan anyway.
+    #[must_use]
+    pub fn describe_dry_run(&self) -> Option<String> {
+        let follows_steps = matches!(self.next_action(), NextAction::Steps(_));
+        let is_permitted = self.parts().all(|part| part.highlights.is_permitted);
+        (follows_steps && is_permitted).then(|| "EC2's dry run passed.".to_owned())
+    }
+
+    /// Returns whether this plan would roll back etcd clusters that all appear to work.
+    #[must_use]
+    pub fn is_healthy_rollback(&self) -> bool {
+        let mut states = self.parts().map(|part| part.highlights.state);
+        states.all(|state| state == Some(EtcdState::NoFailedMember))
+    }
+
+    /// Returns each distinct sentence once. Those that do not hold for all parts come last, after the
+    /// names of their own.
+    pub fn of_each_part(&self, sentences_of: impl Fn(&Self) -> Vec<String>) -> Vec<String> {
+        let all: Vec<Vec<String>> = self.parts().map(sentences_of).collect();
+        let mut seen = BTreeSet::new();
+        let mut shared = Vec::new();
+        let mut of_some: Vec<(Vec<&String>, String)> = Vec::new();
+        for sentence in all
+            .iter()
+            .flatten()
+            .filter(|sentence| seen.insert(*sentence))
+        {
+            let parts = self
+                .parts()
+                .zip(&all)
+                .filter(|(_, own)| own.contains(sentence));
+            let names: Vec<&String> = parts.map(|(part, _)| &part.etcd_cluster).collect();
+            if names.len() == all.len() {
+                shared.push(sentence.clone());
+            } else if let Some((_, text)) = of_some.iter_mut().find(|(known, _)| *known == names) {
+                *text = format!("{text} {sentence}");
+            } else {
+                let text = format!("For {}: {sentence}", etcd_clusters(&names));
+                of_some.push((names, text));
+            }
+        }
+        shared.extend(of_some.into_iter().map(|(_, text)| text));
+        shared
+    }
+}
+
+fn join_sentences(sentences: impl IntoIterator<Item = String>) -> Option<String> {
+    let sentences: Vec<String> = sentences.into_iter().collect();
+    (!sentences.is_empty()).then(|| sentences.join(" "))
+}
