@@ -121,3 +121,22 @@ impl EtcdClusterStatus {
             .headline(&self.cluster, &[&self.etcd_cluster])
     }
 }
+
+/// Groups the etcd clusters that have the same cluster and diagnosis. The statuses are sorted by
+/// need, and then by cluster.
+pub fn group_by_diagnosis<'s>(
+    statuses: impl IntoIterator<Item = &'s EtcdClusterStatus>,
+) -> Vec<Vec<&'s EtcdClusterStatus>> {
+    let statuses = Vec::from_iter(statuses);
+    let groups = statuses.chunk_by(|left, right| {
+        left.cluster == right.cluster && left.diagnosis() == right.diagnosis()
+    });
+    groups.map(<[_]>::to_vec).collect()
+}
+
+/// Returns the headline of one such group.
+#[must_use]
+pub fn shared_headline(group: &[&EtcdClusterStatus]) -> String {
+    let names: Vec<&str> = group.iter().map(|it| it.etcd_cluster.as_str()).collect();
+    group[0].diagnosis().headline(&group[0].cluster, &names)
+}

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::advice::{Part, Remedy, Span, Text};
+use crate::diagnosis::{group_by_diagnosis, shared_headline};
 use crate::humanize::{count, etcd_clusters, format_utc};
 use crate::nothing::NothingResult;
 use crate::recover::Recover;
@@ -91,8 +92,12 @@ impl Summary {
         let mut summary = Self::new(shared_headline(&first));
         if let Some(step) = most_urgent.next_steps.first() {
             if most_urgent.need.is_urgent() {
-                let (advice, _) = step.what.split_off_deletion();
-                summary = summary.with_advice(&advice);
+                let advice = step
+                    .what
+                    .steps()
+                    .into_iter()
+                    .filter(|it| !it.offers_deletion());
+                summary = summary.with_advice(&Text::from_steps(advice));
             }
             summary = summary.with_sentence("`etcd_clusters` has all steps.");
         }
@@ -173,23 +178,6 @@ impl Summary {
         self.recover = Some(event);
         self
     }
-}
-
-/// Groups the etcd clusters that have the same cluster and diagnosis. The statuses are sorted by
-/// need, and then by cluster.
-fn group_by_diagnosis<'s>(
-    statuses: impl Iterator<Item = &'s EtcdClusterStatus>,
-) -> Vec<Vec<&'s EtcdClusterStatus>> {
-    let statuses: Vec<_> = statuses.collect();
-    let groups = statuses.chunk_by(|left, right| {
-        left.cluster == right.cluster && left.diagnosis() == right.diagnosis()
-    });
-    groups.map(<[_]>::to_vec).collect()
-}
-
-fn shared_headline(group: &[&EtcdClusterStatus]) -> String {
-    let names: Vec<&str> = group.iter().map(|it| it.etcd_cluster.as_str()).collect();
-    group[0].diagnosis().headline(&group[0].cluster, &names)
 }
 
 /// Returns the recovery that the messages suggest, if there is exactly one. With several, the

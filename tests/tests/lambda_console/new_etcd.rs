@@ -1,5 +1,6 @@
 //! A new etcd that has run for days is not rolled back without a question.
 
+use etcd_backup_contract::humanize::format_utc;
 use scenarios::LocalAws;
 use serde_json::json;
 
@@ -192,4 +193,25 @@ async fn acceptance_without_verdicts_says_what_to_verify() {
     }
 
     site.console.backup.invoke(accept).await.unwrap();
+}
+
+#[tokio::test]
+async fn wiped_main_and_lost_events_are_restored_together_to_their_own_points() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &BOTH).await;
+    site.add_verified_points("main", OLD, &[3]).await;
+    site.add_verified_points("main", NEW, &[1]).await;
+    site.add_verified_points("events", OLD, &[1]).await;
+    site.cluster.destroy_volume("events", "a").await;
+
+    let status = site.status().await;
+
+    for hours in [3, 1] {
+        let time = format_utc(hours_ago(hours).parse().unwrap());
+        assert!(summary(&status).contains(&time), "{status:#}");
+    }
+    let step = &status["etcd_clusters"][0]["next_steps"][0];
+    site.follow(events_with(step, "mode").remove(0)).await;
+    assert_eq!(site.restored_point("main").await, Some(hours_ago(3)));
+    assert_eq!(site.restored_point("events").await, Some(hours_ago(1)));
 }

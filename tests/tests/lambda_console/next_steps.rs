@@ -286,3 +286,32 @@ async fn plan_of_a_started_restore_does_not_deny_its_changes() {
     let denies = [before, after].map(|plan| summary(&plan).contains("Nothing has changed"));
     assert_eq!(denies, [true, false]);
 }
+
+#[tokio::test]
+async fn rollback_warns_of_a_blank_volume_only_until_its_member_has_joined() {
+    let account = LocalAws::account();
+    let builder = KopsCluster::builder(CLUSTER).etcd(["main"]);
+    let mut cluster = builder.create(&account).await;
+    cluster.verified_point("main", &hours_ago(3)).await;
+    account.freeze_clock(&hours_ago(2)).await;
+    for member in ALL_MEMBERS {
+        cluster.replace("main", member).await;
+    }
+    account.reset_clock().await;
+    let LambdaConsole { plan, .. } = LambdaConsole::start(&account).await;
+    let is_warned = async || {
+        let rollback = json!({"cluster": CLUSTER, "recovery_point": hours_ago(3), "replace": true});
+        let planned = plan.invoke(rollback).await.unwrap();
+        let mut warnings = planned["warnings"].as_array().unwrap().iter();
+        warnings.any(|warning| warning["type"] == "VolumeReplaced")
+    };
+    assert!(is_warned().await);
+
+    let mut joined = cluster.verified_point("main", &hours_ago(1));
+    for member in ALL_MEMBERS {
+        joined = joined.with_position(member, 900, 900);
+    }
+    joined.await;
+
+    assert!(!is_warned().await);
+}

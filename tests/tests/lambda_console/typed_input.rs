@@ -5,6 +5,8 @@ use scenarios::cli::TestShell;
 use scenarios::{LocalAws, REGION};
 use serde_json::json;
 
+use super::operator::parts;
+use super::single_node::events_with;
 use super::*;
 use crate::backup::scheduled_event;
 use crate::recover::ALL_MEMBERS;
@@ -254,4 +256,45 @@ async fn mistyped_cluster_in_a_saved_event_is_corrected_in_that_event() {
         suggested.is_some_and(|line| !line.contains("--cluster")),
         "{output:?}"
     );
+}
+
+#[tokio::test]
+async fn mistyped_lists_of_etcd_clusters_lead_to_a_plan_of_both() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER)
+        .single_node()
+        .create(&account)
+        .await;
+    for etcd in ["main", "events"] {
+        cluster.verified_point(etcd, &hours_ago(1)).await;
+    }
+    let console = LambdaConsole::start(&account).await;
+    let names =
+        |plan: Value| -> Vec<Value> { parts(&plan).map(|it| it["etcd_cluster"].clone()).collect() };
+
+    let as_list = json!({"cluster": CLUSTER, "etcd_cluster": ["Main", "events"]});
+    let planned = console.plan.invoke(as_list.clone()).await.unwrap();
+    assert_eq!(names(planned), ["main", "events"]);
+    for (cluster, etcd) in [(CLUSTER, "main,event"), ("k8s.exampel.com", "main,events")] {
+        let typed = json!({"cluster": cluster, "etcd_cluster": etcd});
+        let error = console.plan.invoke(typed).await.unwrap_err();
+        let mut suggested = events_with(&json!(error.summary()), "etcd_cluster");
+        suggested.retain(|event| event["etcd_cluster"] != "main");
+        assert_eq!(suggested.len(), 1, "{error}");
+        let planned = console.plan.invoke(suggested.remove(0)).await.unwrap();
+        assert_eq!(names(planned), ["main", "events"]);
+    }
+    for function in [&console.backup, &console.verify] {
+        let error = function.invoke(as_list.clone()).await.unwrap_err();
+        assert!(
+            error.summary().contains("etcd_cluster: takes one name"),
+            "{error}"
+        );
+    }
+    let error = console
+        .plan
+        .invoke(json!({"snapshto_id": "snap-1"}))
+        .await
+        .unwrap_err();
+    assert!(error.summary().contains("`snapshot_id`"), "{error}");
 }

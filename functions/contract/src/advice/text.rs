@@ -398,17 +398,11 @@ impl Text {
         self.steps().swap_remove(0)
     }
 
-    /// Returns the message without the step that accepts a deletion, and that step. It silences the
-    /// alarm, so it must never be what catches the operator's eye.
+    /// Returns whether this step offers to accept a deletion. That silences the alarm, so it must
+    /// never be what catches the operator's eye.
     #[must_use]
-    pub fn split_off_deletion(&self) -> (Self, Option<Self>) {
-        let condition = Span::Precondition(Precondition::DeletedOnPurpose);
-        let mut steps = self.steps();
-        let index = steps
-            .iter()
-            .position(|step| step.spans().first() == Some(&condition));
-        let deletion = index.map(|index| steps.remove(index));
-        (Self::from_steps(steps), deletion)
+    pub fn offers_deletion(&self) -> bool {
+        self.spans().first() == Some(&Span::Precondition(Precondition::DeletedOnPurpose))
     }
 
     /// Joins messages up to a limit, followed by a count of the rest.

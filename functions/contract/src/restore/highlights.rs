@@ -6,7 +6,7 @@ use super::{Event, NextAction, RestoreResult};
 use crate::diagnosis::Diagnosis;
 use crate::humanize::{agree, etcd_clusters, etcd_clusters_at_start};
 
-/// What a plan's diagnosis consists of. The strings are whole sentences.
+/// What a plan's diagnosis consists of. The optional strings are whole sentences.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Highlights {
     /// The state of the etcd cluster.
@@ -22,7 +22,7 @@ pub struct Highlights {
     /// Any other data that it skips and that the operator may want.
     pub skipped: Option<String>,
     /// The new volumes that the restore takes for blank, although they may hold newer data.
-    pub unverified: Option<String>,
+    pub unverified: Vec<String>,
     /// How this region's data compares with the scheduled copies, if both are candidates.
     pub other_history: Option<String>,
     /// The members whose volumes in another etcd cluster stay in another zone.
@@ -128,7 +128,8 @@ impl RestoreResult {
             .parts()
             .all(|part| part.highlights.state == self.highlights.state)
         {
-            let subject = agree(count, "etcd", "The etcd clusters");
+            let own = etcd_clusters_at_start([&self.etcd_cluster]);
+            let subject = agree(count, &own, "The etcd clusters");
             let state = self.highlights.state?;
             sentences.push(format!("{subject} {}.", state.predicate(count)));
         } else {

@@ -8,7 +8,7 @@ use super::{Acceptance, Event, Mode, Outcome, RestoreResult, StepState};
 use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
-use crate::humanize::{etcd_clusters, format_list, members, time_with_age};
+use crate::humanize::{etcd_clusters, members, time_with_age};
 use crate::{field, text};
 
 /// The state of a restore, in a sentence or two.
@@ -190,12 +190,6 @@ impl RestoreResult {
         }
     }
 
-    /// Names the etcd cluster of each part, as in `main and events`.
-    #[must_use]
-    pub fn etcd_cluster_names(&self) -> String {
-        format_list(self.parts().map(|part| &part.etcd_cluster))
-    }
-
     /// Names the data once if all parts have the same, and otherwise each part's.
     fn describe_sources(&self, now: Timestamp) -> Text {
         let own = self.describe_source(now);
@@ -220,6 +214,14 @@ impl RestoreResult {
         };
         if let Some(region) = &self.source_region {
             source.push(text![" from {region}"]);
+        }
+        let (restored, left_out): (Vec<_>, Vec<_>) =
+            self.members.iter().partition(|it| it.snapshot.is_some());
+        if !restored.is_empty() && !left_out.is_empty() {
+            source.push(text![
+                " on only ",
+                members(restored.iter().map(|it| &it.member))
+            ]);
         }
         source
     }

@@ -140,24 +140,14 @@ pub(super) fn replaced_volume(
         etcd_cluster: state.etcd_cluster.clone(),
         member: member.member.clone()?,
     };
-    let earlier_points = state.points.iter().filter(|earlier| earlier.slot < *point);
-    let mut earlier_backups = earlier_points.flat_map(|earlier| &earlier.snapshots);
-    let has_returned = earlier_backups.any(|backup| backup.volume.id == *current);
-    let last_backups = state.points.iter().filter(|last| last.slot == *point);
-    let mut last_volumes = last_backups
-        .flat_map(|last| &last.snapshots)
-        .map(|it| &it.volume);
-    let was_restored = last_volumes.any(|it| it.id == *before && it.source.is_some());
-    let lost = state
-        .lost
-        .as_ref()
-        .filter(|lost| lost.members.contains(&member_ref.member));
-    // This is an undo. If it leaves behind more than a day of writes, `verify` raises the alarm.
-    if has_returned && was_restored && lost.is_none() {
+    let lost = state.lost.as_ref();
+    let lost = lost.filter(|lost| lost.members.contains(&member_ref.member));
+    // If an undo leaves behind more than a day of writes, `verify` raises the alarm.
+    if lost.is_none() && state.members.iter().all(|member| is_undone(state, member)) {
         return None;
     }
     let origin = match &member.volume?.snapshot {
-        _ if has_returned => "The member has used that volume before".to_owned(),
+        _ if has_returned(state, member) => "The member has used that volume before".to_owned(),
         Some(source) => format!("It was created from {source}"),
         None => "kops creates a blank volume when it finds none".to_owned(),
     };
@@ -182,6 +172,26 @@ pub(super) fn replaced_volume(
         }
     }
     Some(member_ref.warning(WarningType::VolumeReplaced, message))
+}
+
+/// Returns whether the member is back on a volume that it had before its last one.
+fn has_returned(state: &EtcdClusterState<'_>, member: &MemberState<'_>) -> bool {
+    let (Some(last), Some(current)) = (&member.replaced, member.volume) else {
+        return false;
+    };
+    let earlier = state.points.iter().filter(|point| point.slot < last.point);
+    let mut backups = earlier.flat_map(|point| &point.snapshots);
+    backups.any(|backup| backup.volume.id == current.id)
+}
+
+/// Returns whether the member has returned from a restored volume, as all do in an undo.
+fn is_undone(state: &EtcdClusterState<'_>, member: &MemberState<'_>) -> bool {
+    let Some(last) = &member.replaced else {
+        return false;
+    };
+    let mut backups = state.points.iter().flat_map(|point| &point.snapshots);
+    let was_restored = backups.any(|it| it.volume.id == last.volume && it.volume.source.is_some());
+    was_restored && has_returned(state, member)
 }
 
 /// Returns a warning for each member whose Raft log has stopped advancing.

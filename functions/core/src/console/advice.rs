@@ -4,7 +4,7 @@
 use etcd_backup_contract::advice::{
     CopyableCommand, Fields, Part, Remedy, Request, Span, Text, enabled_flag, join,
 };
-use etcd_backup_contract::humanize::format_utc;
+use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, links, text};
 use maud::{Markup, html};
@@ -66,8 +66,7 @@ impl ViewContext {
         } else {
             ButtonStyle::Link
         };
-        let (steps, deletion) = advice.split_off_deletion();
-        let mut sentences = text![steps, "."];
+        let mut sentences = text![advice, "."];
         let suggests_recover = advice
             .parts()
             .any(|part| matches!(part, Part::Do(Remedy::Recover(_))));
@@ -78,10 +77,18 @@ impl ViewContext {
                 ")."
             ]);
         }
+        let steps = sentences.steps();
+        let passages =
+            steps.chunk_by(|left, right| !left.offers_deletion() && !right.offers_deletion());
         html! {
-            (self.render_message_with(&sentences, |span| self.render_button(span, style)))
-            @if let Some(deletion) = &deletion {
-                details { summary { "Was the cluster deleted?" } (self.render_message(deletion)) }
+            @for passage in passages {
+                @let text = Text::from_steps(passage.iter().cloned());
+                @let shown = self.render_message_with(&text, |span| self.render_button(span, style));
+                @if text.offers_deletion() {
+                    details { summary { "Was the cluster deleted?" } (shown) }
+                } @else {
+                    (shown)
+                }
             }
         }
     }
@@ -135,7 +142,7 @@ impl ViewContext {
             Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
             Request::Restore(event) => match event.mode? {
                 Mode::Plan => {
-                    let (payload, label) = (to_payload(event), plan_label(event));
+                    let (payload, label) = (to_payload(event), self.plan_label(event));
                     return Some(self.call_button(ViewFunction::Plan, &payload, style, &label));
                 }
                 Mode::Apply if event.parts().iter().any(|part| part.stage > Some(1)) => {
@@ -158,19 +165,26 @@ impl ViewContext {
         let confirm = confirmation::retry_prompt(function, &event);
         Some(self.button(function, &event, style, label, confirm.as_deref()))
     }
-}
 
-/// Labels a plan by what it adds, so that it differs from the button that led to it, and from the
-/// other answer to a question.
-fn plan_label(event: &Event) -> String {
-    let time = event.recovery_point.as_ref().or(event.at.as_ref());
-    let Some(time) = time.and_then(|time| time.parse().ok()) else {
-        return "Plan a manual restore".to_owned();
-    };
-    let kind = if event.replace == Some(true) {
-        "rollback"
-    } else {
-        "restore"
-    };
-    format!("Plan a {kind} to {}", format_utc(time))
+    /// Labels a plan by what it adds, so that it differs from the button that led to it, and from the
+    /// other answer to a question.
+    fn plan_label(&self, event: &Event) -> String {
+        let parts = event.parts();
+        if Event::deserialize(&self.event).is_ok_and(|shown| shown.parts().len() > parts.len()) {
+            return format!(
+                "Plan only {}",
+                etcd_clusters(parts.iter().map(Event::part_name))
+            );
+        }
+        let time = event.recovery_point.as_ref().or(event.at.as_ref());
+        let Some(time) = time.and_then(|time| time.parse().ok()) else {
+            return "Plan a manual restore".to_owned();
+        };
+        let kind = if event.replace == Some(true) {
+            "rollback"
+        } else {
+            "restore"
+        };
+        format!("Plan a {kind} to {}", format_utc(time))
+    }
 }

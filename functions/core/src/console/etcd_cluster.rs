@@ -54,6 +54,11 @@ pub fn render_etcd_cluster(
     let title = html! { (etcd_clusters_at_start([&details.health.etcd_cluster.name])) " of " (details.health.etcd_cluster.cluster) };
     let check = readiness::button(viewer, Some(details.health.etcd_cluster.cluster.as_str()));
     let actions = html! { (viewer.refresh_button(&view_event)) (check) (viewer.home_button()) };
+    let mut warnings = other_warnings.to_vec();
+    warnings.retain(|warning| {
+        let mut steps = details.health.steps.iter();
+        !steps.any(|step| step.details.contains(warning.message.as_str()))
+    });
     let body = html! {
         (render_state(viewer, details))
         @let style = ButtonStyle::primary_if(details.health.restores.len() == 1);
@@ -70,7 +75,7 @@ pub fn render_etcd_cluster(
         h3 { "Members" }
         (render_members(&details.health.members))
         (render_untrusted(details))
-        (render_warnings(viewer, other_warnings))
+        (render_warnings(viewer, &warnings))
     };
     render_page(viewer, &view_event, &title, &actions, &body)
 }

@@ -137,7 +137,8 @@ impl<'a> HealthAssessor<'a> {
             on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
             let mut siblings = on_nodes.clone();
             siblings.retain(|(other, _)| other.etcd_cluster != state.etcd_cluster);
-            let obstacles = StageObstacles::find(&on_nodes, state, &self.restores, backups);
+            let obstacles =
+                StageObstacles::find(&on_nodes, state, &self.restores, backups, self.now);
             report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, &obstacles);
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
             let closing = closing_steps(&report, state, diagnosis, &siblings, backups, self.now);

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::{backup, humanize, printable, text};
+use jiff::Timestamp;
 
 use super::health_report::HealthReport;
 use super::restore_offer::RestoreOffer;
@@ -16,6 +17,7 @@ use crate::model::point::advice::{
     accept_members, back_up_and_verify, verify_event, verify_newest,
 };
 use crate::model::restores::checks::{StartedMembers, check_members};
+use crate::model::restores::closing_steps::recently_restored;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
@@ -37,12 +39,15 @@ impl<'a> StageObstacles<'a> {
         own: &EtcdClusterState<'_>,
         restores: &RestoreIndex<'_>,
         backups: &[ManagedSnapshot],
+        now: Timestamp,
     ) -> Self {
-        let restoring = on_nodes.iter().map(|(_, diagnosis)| diagnosis);
-        let mut restoring: Vec<_> = restoring
-            .filter(|it| it.need == Some(Need::FinishRestore))
-            .map(|it| it.health)
-            .collect();
+        // A part with a single stage is finished, but shares the nodes that start now.
+        let mut restoring: Vec<_> = on_nodes.iter().map(|(_, diagnosis)| *diagnosis).collect();
+        restoring.retain(|it| {
+            it.need == Some(Need::FinishRestore)
+                || !recently_restored(&it.health.member_list, now).is_empty()
+        });
+        let mut restoring: Vec<_> = restoring.iter().map(|it| it.health).collect();
         restoring.sort_by_key(|health| health.etcd_cluster.main_first());
         let first_stages = restoring
             .iter()

@@ -29,7 +29,7 @@ impl RestoreOffer {
     ) -> Self {
         let id = &own.health.etcd_cluster;
         let lost_too = all.iter().filter(|(state, other)| {
-            other.need == Some(Need::Restore)
+            (other.need == Some(Need::Restore) || state.lineage().has_fresh_wipe())
                 && state.etcd_cluster.cluster == id.cluster
                 && state.etcd_cluster != *id
         });
@@ -39,8 +39,9 @@ impl RestoreOffer {
         let mut parts: Vec<_> = restorable.map(|(_, other)| *other).chain([own]).collect();
         parts.sort_by_key(|part| part.health.etcd_cluster.main_first());
         let plans = parts.iter().map(|part| {
-            // Whether another etcd cluster's newer data may be discarded is for the plan to say.
-            let may_replace = part.health.etcd_cluster == *id || !may_recovery_keep_more(part);
+            // Whether another etcd cluster's unverified volumes may be replaced is for the plan to say.
+            let may_replace = part.health.etcd_cluster == *id
+                || part.finding() != Some(FindingKind::UnreadVolumes);
             let has_volumes = !part.health.member_list.volumes.is_empty();
             Event {
                 replace: (has_volumes && may_replace).then_some(true),

@@ -1,6 +1,6 @@
 //! The summary of a plan, an apply and an undo.
 
-use etcd_backup_contract::advice::{Part, Remedy, Request, Text, merge_messages};
+use etcd_backup_contract::advice::{Part, Remedy, Request, Text, join, merge_messages};
 use etcd_backup_contract::restore::{
     Event, Mode, NextAction, Outcome, ResolvedRequest, Response, RestoreResult,
 };
@@ -165,15 +165,23 @@ pub(super) fn lost_data(result: &RestoreResult) -> Vec<String> {
     let on_volumes = on_volumes.filter(|loss| is_about_volume(loss));
     let on_volumes = merge_messages(on_volumes.map(Text::first_step), |loss| loss);
     let mut sentences: Vec<String> = on_volumes.iter().map(quote).collect();
-    if !is_about_other_data(result) {
-        sentences.extend(result.highlights.others.clone());
+    let unverified: Vec<_> = result
+        .parts()
+        .flat_map(|part| &part.highlights.unverified)
+        .collect();
+    if !unverified.is_empty() {
+        let volumes = join(unverified);
+        sentences.push(format!(
+            "New volumes have not been verified: {volumes}. If the cluster works, back up instead."
+        ));
     }
+    sentences.extend(result.highlights.others.clone());
     sentences.extend(result.of_each_part(|part| skipped_data(result, part)));
     sentences
 }
 
 fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
-    let mut sentences = Vec::from_iter(part.highlights.unverified.clone());
+    let mut sentences = Vec::new();
     // A suggestion of other data says why.
     if !result.advises_against(part) && !result.suggestion.iter().any(Text::is_question) {
         sentences.extend(result.describe_newer(part));
@@ -269,7 +277,7 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
         }
         NextAction::Suggestion(advice) => with_suggestion(summary, advice),
         NextAction::Steps(Some(Remedy::Apply)) => summary.with_sentence(
-            "Follow `next_steps` in order. They say when to send the event under `apply` to the \
+            "Follow `next_steps` in order, and only then send the event under `apply` to the \
              `restore` function.",
         ),
         NextAction::Steps(Some(Remedy::NextStage)) => summary.with_sentence(
@@ -283,9 +291,14 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
             } else {
                 ""
             };
+            let stop = if result.is_healthy_rollback() {
+                "Unless this is a rehearsal, follow `next_steps` to stop the control-plane nodes, \
+                 which takes the API down"
+            } else {
+                "Follow `next_steps` to stop the control-plane nodes"
+            };
             summary.with_sentence(&format!(
-                "Follow `next_steps` to stop the control-plane nodes. Then send the event under \
-                 `plan` to the `plan` function{purpose}."
+                "{stop}. Then send the event under `plan` to the `plan` function{purpose}."
             ))
         }
         NextAction::Steps(None) => summary.with_sentence("Follow `next_steps` in order."),

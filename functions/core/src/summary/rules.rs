@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::restore::{Event, Outcome, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 use jiff::Timestamp;
@@ -49,8 +50,9 @@ fn begins_with_next_action(summary: &Summary, plan: &RestoreResult) -> bool {
     match first_words {
         "Ready" => names("apply") && plan.apply.is_some(),
         "Not ready yet" => keeps_data == Some(true) && !names("apply"),
-        "Not recommended" => !stops_nodes && !names("apply"),
-        "Refused" => !stops_nodes && !names("apply") && !names("verify"),
+        _ if stops_nodes || names("apply") => false,
+        "Not recommended" => keeps_data != Some(true) || plan.discouraged,
+        "Refused" => keeps_data.is_none() || plan.suggestion.iter().any(Text::requires_setting),
         _ => false,
     }
 }

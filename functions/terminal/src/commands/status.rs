@@ -6,6 +6,7 @@ use clap::Args;
 use etcd_backup_contract::advice::{Text, fields};
 use etcd_backup_contract::console::Event;
 use etcd_backup_contract::copy::CopyStatus;
+use etcd_backup_contract::diagnosis::{group_by_diagnosis, shared_headline};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::status::{self, EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
@@ -301,7 +302,8 @@ pub(super) fn render_headline(
     } else {
         HeadlineTone::Attention
     };
-    Some(Screen::new(tone, text![most_urgent.headline(), more]))
+    let headline = shared_headline(&group_by_diagnosis(all)[0]);
+    Some(Screen::new(tone, text![headline, more]))
 }
 
 /// Renders the headline for when every etcd cluster is backed up or was deleted long ago.

@@ -1,7 +1,10 @@
 //! Tests for matching volumes to members, and for the warnings in ambiguous cases.
 
+use std::sync::Arc;
+
 use super::plans::{SLOT, describe_plan, plan_request, plan_scheduled, three_volumes};
 use crate::backup::BackupRunRequest;
+use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::ec2::warning::render_warnings;
@@ -218,6 +221,33 @@ fn member_problem_pauses_pruning() {
         (prune.deletions.len(), &prune.points[1].reasons),
         (0, &[KeepReason::MemberFailed].into())
     );
+}
+
+#[test]
+fn old_volumes_return_without_a_warning_only_if_all_do() {
+    for (returned, warnings) in [(&["a", "b", "c"][..], 0), (&["b"], 1)] {
+        let mut restored = point("2026-11-23T01:00:00Z", &[Completed; 3]);
+        let mut volumes = Vec::new();
+        for member in ["a", "b", "c"] {
+            let id = format!("vol-new-{member}");
+            restored = restored.with_volume(member, &id);
+            let old = Volume::for_member(member);
+            volumes.push(if returned.contains(&member) {
+                old
+            } else {
+                old.with_id(&id)
+            });
+        }
+        for snapshot in &mut restored.snapshots {
+            Arc::make_mut(&mut snapshot.volume).source = SnapshotId::parse("snap-1").ok();
+        }
+        let points = [point("2026-11-23T00:00:00Z", &[Completed; 3]), restored];
+        let snapshots = points.iter().flat_map(RecoveryPoint::to_ec2_snapshots);
+
+        let plan = plan_scheduled(volumes, snapshots.collect());
+
+        assert_eq!(plan.warnings.len(), warnings, "{:?}", plan.warnings);
+    }
 }
 
 #[test]

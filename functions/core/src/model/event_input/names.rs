@@ -70,15 +70,15 @@ pub(super) fn unknown_field_hint(unknown: &str, fields: &[EventField]) -> String
     all_names.extend(other_fields.map(|field| field.name.as_str()));
     all_names.extend(FIELD_ALIASES.map(|(alias, _)| alias));
 
-    let Some(nearest) = nearest_name(typed, &all_names).map(resolve_alias) else {
+    let Some(nearest) = nearest_name(typed, &all_names) else {
         return format!("the fields are {}", join(&names));
     };
-    if names.contains(&nearest) {
+    if names.contains(&resolve_alias(nearest)) {
         return format!("the nearest field is `{nearest}`");
     }
     let functions: Vec<String> = EVENTS
         .iter()
-        .filter(|(_, fields)| has_field(fields, nearest))
+        .filter(|(_, fields)| has_field(fields, resolve_alias(nearest)))
         .map(|(function, _)| format!("`{function}`"))
         .collect();
     format!("`{nearest}` is for the {} function", functions.join(" or "))

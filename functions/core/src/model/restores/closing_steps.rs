@@ -39,7 +39,7 @@ pub(crate) fn replace_nodes_step(cluster: &Cluster, instruction: &str) -> Step {
 /// Only `main` has the API servers' addresses. Each running one then writes its own again.
 pub(crate) fn remove_leases_step(etcdctl: EtcdctlVersion) -> Step {
     Step::new(text![
-        "If API servers from the recovery point no longer exist, remove their addresses from main: ",
+        "Clear the old API server addresses in main. Running servers register again: ",
         etcdctl.delete_prefix("/registry/masterleases/")
     ])
 }

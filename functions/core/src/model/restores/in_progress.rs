@@ -60,7 +60,7 @@ impl NextEvents {
         };
         let state = text!["its first stage is applied, and the second is for {waiting}"];
         let choices = [
-            text!["To undo it, stop the control-plane nodes and ", undo],
+            text!["Only to undo it, stop the control-plane nodes and ", undo],
             text![
                 "To continue once the first-stage members are healthy, ",
                 Remedy::send(second_stage),

@@ -19,10 +19,10 @@ pub(crate) fn check_store_step(cluster: &Cluster, layout: Option<Layout>) -> Opt
     Some(Step::new(text![
         "{before} any control-plane node starts, list each etcd cluster's store: ",
         Shell::new(Tool::Aws, list),
-        ". STORE is its `backupStore`, by default `<state store>/{cluster}/backups/etcd/<name>`. \
-         Without `etcd-cluster-spec`, the folder is wrong, so write nothing. Expect \
-         `etcd-cluster-created` with a size above 0, and no `_command.json`. Otherwise fix the \
-         store, or etcd-manager discards the data (",
+        ". STORE is its `backupStore`, by default `<state bucket>/{cluster}/backups/etcd/<name>`. \
+         Without `etcd-cluster-spec`, you have the wrong folder, so write nothing there. Start no \
+         node until you see `etcd-cluster-created` with a size above 0, and no `_command.json`, or \
+         etcd-manager discards the data (to fix that, see ",
         links::DESTRUCTIVE_ACTIONS,
         ")",
     ]))

@@ -34,7 +34,11 @@ pub(super) fn describe(situation: &Situation<'_>, selection: &RestoreSelection<'
         newer: skipped::newer(situation, selection),
         skipped: skipped::describe(situation, selection),
         other_history: other_history::describe(situation),
-        unverified: situation.diagnosis.as_ref().and_then(unverified_volumes),
+        unverified: situation
+            .diagnosis
+            .iter()
+            .flat_map(unverified_volumes)
+            .collect(),
         ..Highlights::default()
     };
     // Without volumes or recovery points, or in a failover, there is nothing to diagnose.
@@ -59,15 +63,19 @@ pub(super) fn describe(situation: &Situation<'_>, selection: &RestoreSelection<'
 }
 
 /// A member may have joined on such a volume before the others were lost.
-fn unverified_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Option<String> {
+fn unverified_volumes(diagnosis: &EtcdClusterDiagnosis<'_>) -> Vec<String> {
     let health = diagnosis.health;
-    if health.warning()?.kind != WarningType::VolumesUnread {
-        return None;
+    if health
+        .warning()
+        .is_none_or(|it| it.kind != WarningType::VolumesUnread)
+    {
+        return Vec::new();
     }
-    let volumes = join(health.unverified.values().map(|volume| &volume.id));
-    Some(format!(
-        "New volumes have not been verified: {volumes}. If the cluster works, back up instead."
-    ))
+    health
+        .unverified
+        .values()
+        .map(|it| it.id.to_string())
+        .collect()
 }
 
 /// Returns the cluster-wide finding, and warnings about volumes with newer data. A summary quotes

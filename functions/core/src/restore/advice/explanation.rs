@@ -77,7 +77,7 @@ impl PlanAdvice {
         let mut highlights = diagnosis::describe(situation, selection);
         highlights.split_zones = split_zones::gist(situation, &plans.restored);
         if situation.diagnosis.is_some() {
-            highlights.others = others.describe();
+            highlights.others = others.describe(highlights.state);
             // Joining only once the nodes have stopped cannot loop with "plan only this one".
             let waits_for_nodes = !refusals.is_empty()
                 && refusals

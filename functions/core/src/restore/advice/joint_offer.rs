@@ -1,12 +1,13 @@
 //! Words the offers for one or several etcd clusters as one piece of advice, with one event.
 
 use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
+use etcd_backup_contract::humanize::{etcd_clusters, format_list, format_utc};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
 use jiff::Timestamp;
 
 use super::offer::Offer;
+use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
 
 /// The etcd clusters that a request leaves out, and that need a restore too.
@@ -60,10 +61,23 @@ pub(super) fn explain(own: &[Offer], joining: &[Offer]) -> Vec<Text> {
     shared
 }
 
+/// Names the point of each joining etcd cluster that does not share the first offer's.
+fn describe_other_points(own: &[Offer], joining: &[Offer]) -> Option<Text> {
+    let point = |offer: &Offer| Slot::parse(offer.event.recovery_point.as_ref()?);
+    let first = point(own.first()?)?;
+    let others = joining.iter().filter_map(|offer| {
+        let other = point(offer).filter(|other| *other != first)?;
+        Some(format!("{} to {}", names([offer]), other.readable()))
+    });
+    let others = format_list(others);
+    (!others.is_empty()).then(|| text!["The event also restores {others}"])
+}
+
 /// Returns the advice to send one event for the request's `own` etcd clusters and those that join.
 pub(super) fn describe_offers(own: &[Offer], joining: &Joining) -> Text {
     let mut sentences = explain(own, &joining.offers);
     sentences.extend(joining.describe_limit());
+    sentences.extend(describe_other_points(own, &joining.offers));
     let event = joint_event(own.iter().chain(&joining.offers));
     // A joining etcd cluster's verification is left to the joint plan.
     let unverified = own

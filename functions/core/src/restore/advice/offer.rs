@@ -288,12 +288,12 @@ impl Offer {
             .push(if needs_restore && self.event.source_region.is_some() {
                 text![
                     replace,
-                    " retires the current volumes, with any data on them"
+                    " takes the current volumes and any data on them out of use"
                 ]
             } else if needs_restore {
                 text![
                     replace,
-                    " retires the current volumes, with their newer data"
+                    " takes the current volumes and their newer data out of use"
                 ]
             } else {
                 text!["A rollback needs ", replace, ", which discards newer data"]

@@ -4,7 +4,7 @@
 use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::humanize::{agree, etcd_clusters, etcd_clusters_at_start, members};
-use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest};
+use etcd_backup_contract::restore::{EtcdState, Event, Mode, ResolvedRequest};
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
@@ -191,12 +191,20 @@ impl OtherEtcdClusters {
     }
 
     /// Says what becomes of the etcd clusters that a plan leaves out, in whole sentences.
-    pub(super) fn describe(&self) -> Option<String> {
+    pub(super) fn describe(&self, own: Option<EtcdState>) -> Option<String> {
         let mut sentences = Vec::new();
         if !self.lost.is_empty() {
             let (names, need) = (etcd_clusters_at_start(self.lost_names()), self.need());
             let is = agree(self.lost.len(), "is", "are");
-            sentences.push(format!("{names} {need}, but {is} not in this plan."));
+            let is_shared = |it: &LostEtcdCluster| {
+                own.is_some() && it.diagnosis.map(EtcdState::Diagnosed) == own
+            };
+            let too = if self.lost.iter().all(is_shared) {
+                " too"
+            } else {
+                ""
+            };
+            sentences.push(format!("{names} {need}{too}, but {is} not in this plan."));
         }
         let intact = self.intact.iter().map(|id| &id.name);
         let (rivals, kept): (Vec<_>, Vec<_>) = intact.partition(|name| self.rivals.contains(name));
@@ -328,7 +336,8 @@ impl OtherEtcdClusters {
 }
 
 fn cause_of_loss(other: &EtcdClusterEvidence<'_>) -> Option<Diagnosis> {
-    if other.catalog.live_data == LiveData::Replaced {
+    let has_volumes = !other.health.member_list.volumes.is_empty();
+    if has_volumes && other.catalog.live_data == LiveData::Replaced {
         return Some(Need::Compare.into());
     }
     other.health.needs_recovery().then(|| Need::Restore.into())

@@ -213,11 +213,13 @@ fn skipped_etcd_warning(
         ]
     } else {
         [
-            text!["this discards the new etcd, which `accept_data` would keep"],
             text![
-                "To do that for ",
+                "this discards the new etcd. If you created it on purpose, use `accept_data` instead"
+            ],
+            text![
+                "To keep the new data of ",
                 etcd_clusters([&id.name]),
-                " instead, ",
+                " and restore nothing, ",
                 accept_data(id)
             ],
         ]

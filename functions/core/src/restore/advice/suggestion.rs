@@ -7,7 +7,7 @@ use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::{field, text};
+use etcd_backup_contract::{field, humanize, text};
 
 use super::diagnosis::untagged_volumes;
 use super::offer::{self, Offer, Suggestion};
@@ -257,11 +257,11 @@ fn offer_better_data(
             "Only an earlier point can show that etcd was not wiped before this one".into()
         }
         None if is_selected && !selection.sources.covers_all_members() => {
-            let (named, all) = (
-                selection.sources.members.len(),
-                selection.sources.expected.len(),
-            );
-            text!["This covers only {named} of {all} members, which must be restored together"]
+            let named = humanize::members(selection.sources.restored_members());
+            let all = selection.sources.expected.len();
+            text![
+                "The request covers only {named}, but all {all} members must be restored together"
+            ]
         }
         None if is_selected => "The members must be restored together".into(),
         _ => description,

@@ -143,9 +143,9 @@ fn not_running_reason(context: &RestoreContext<'_>, member: &MemberRestorePlan) 
     }
     let seconds = MIN_ATTACHED_TIME.as_secs();
     Some(text![
-        "No node has had ",
+        "EC2 must show ",
         member_ref.volume_subject(created, &[]),
-        " attached for {seconds} s"
+        " as attached for {seconds} s"
     ])
 }
 

@@ -263,7 +263,7 @@ fn attached_volume_refusal(member_ref: &MemberRef, volume: &Volume) -> Refusal {
         "etcd may be running on ",
         member_ref.volume_subject(&volume.id, &volume.attached_to),
         ". Set each such node's Auto Scaling group to 0 and wait until its volumes are \
-         `available`, or set ",
+         `available`. Only if you cannot stop a node, set ",
         field!(restore.allow_attached),
     ];
     Refusal::new(RefusalKind::VolumeAttached, message)

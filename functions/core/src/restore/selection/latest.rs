@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -44,19 +45,28 @@ pub(super) fn resolve_latest<'p>(
         let Some(reason) = reason_to_skip(point, points, requirements) else {
             return Ok(point);
         };
-        skipped.push(text![format!("{} (", point.slot), reason, ")"]);
+        skipped.push(text![format!("{} (", point.slot.readable()), reason, ")"]);
     }
     let until = describe_time_limit(requirements.at);
+    let name = format!(
+        "{} of {}",
+        etcd_clusters([&etcd_cluster.name]),
+        etcd_cluster.cluster
+    );
     let message = if skipped.is_empty() {
         let oldest = points
             .newest_first
             .last()
             .filter(|_| requirements.at.is_some());
-        text!["{etcd_cluster} has no recovery points{until} in this account and region"]
-            .and(oldest.map(|oldest| format!("The oldest is {}", oldest.slot)))
+        text![
+            "there are no recovery points of ",
+            Text::subject(name),
+            "{until} in this account and region"
+        ]
+        .and(oldest.map(|oldest| format!("The oldest is {}", oldest.slot.readable())))
     } else {
         text![
-            "no recovery point of {etcd_cluster}{until} qualifies as `latest`: ",
+            "no recovery point of {name}{until} qualifies as `latest`: ",
             Text::join_limited(&skipped, MAX_SKIPPED_SHOWN, ", "),
             ". You can select one by its time. To see them all, ",
             Remedy::send(etcd_cluster.event(Mode::List)),

@@ -218,7 +218,7 @@ fn latest_verified_requires_all_members_ok() {
     );
     assert_eq!(kind, RefusalKind::NoSuchRecoveryPoint);
     assert!(
-        message.contains(&format!("{SLOT} (not every member was found `ok`)")),
+        message.contains("02:00 UTC (not every member was found `ok`)"),
         "{message}"
     );
 }

@@ -89,6 +89,7 @@ impl MemberUndoPlan {
             ". Set each such node's Auto Scaling group to 0, wait until its volumes are \
              `available`, and ",
             Remedy::again(),
+            ". An undo loses all writes since the restore",
         ];
         Some(Refusal::new(RefusalKind::VolumeAttached, message))
     }

@@ -1,6 +1,6 @@
 //! Checks that the CLI, Lambda summary, dashboard and notification give the same diagnosis.
 
-use etcd_backup_contract::advice::{CopyableCommand, Part, Span, Text};
+use etcd_backup_contract::advice::{CopyableCommand, Part, Span, Step, Text};
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use maud::Render as _;
@@ -40,16 +40,8 @@ fn shows_advice(view: &str, headline: &str, advice: &Text) -> bool {
             .count()
 }
 
-/// Returns the steps in the dashboard's order, which collapses a deletion after the rest of its step.
 fn all_steps(status: &EtcdClusterStatus) -> Text {
-    let texts = status
-        .next_steps
-        .iter()
-        .flat_map(|step| [&step.what, &step.details]);
-    Text::from_steps(texts.flat_map(|text| {
-        let (rest, deletion) = text.split_off_deletion();
-        [Some(rest), deletion].into_iter().flatten()
-    }))
+    Text::from_steps(status.next_steps.iter().map(Step::full_text))
 }
 
 impl ClusterLifecycle {

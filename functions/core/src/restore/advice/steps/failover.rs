@@ -31,8 +31,8 @@ pub(super) fn create_cluster_step() -> Step {
 }
 
 /// In a new store, kops writes only `etcd-cluster-spec` (run with kops 1.36.2).
-pub(super) fn write_marker_advice() -> Text {
-    "kops does not write `etcd-cluster-created` to a new store, so you must write it".into()
+pub(super) fn write_marker_advice(names: &str) -> Text {
+    text!["kops does not write `etcd-cluster-created` to a new store, so write it for {names}"]
 }
 
 pub(super) fn start_nodes_step() -> Step {

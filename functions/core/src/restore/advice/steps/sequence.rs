@@ -147,11 +147,16 @@ impl<'a> Cutover<'a> {
         let mut layouts = self.facts().map(|part| part.layout);
         let layout = layouts.find(|layout| *layout != Some(Layout::Protokube))?;
         let mut step = check_store_step(&self.first().etcd_cluster.cluster, layout)?;
-        let addition = match self.copied_from() {
-            Some(_) => failover::write_marker_advice(),
-            None => save_newer_backup_advice(),
-        };
-        step.what = step.what.and(Some(addition));
+        let (copied, local): (Vec<_>, Vec<_>) =
+            self.facts().partition(|part| part.copied_from.is_some());
+        if !copied.is_empty() {
+            step.what = step
+                .what
+                .and(Some(failover::write_marker_advice(&names(copied))));
+        }
+        if !local.is_empty() {
+            step.what = step.what.and(Some(save_newer_backup_advice()));
+        }
         Some(step)
     }
 
@@ -183,7 +188,7 @@ impl<'a> Cutover<'a> {
         step.with_details(text![
             "That tags the other members' volumes. Do not tag them yourself: a member that starts \
              too early can make another hang. ",
-            undo_advice()
+            self.undo_advice()
         ])
     }
 
@@ -199,6 +204,15 @@ impl<'a> Cutover<'a> {
         started.collect()
     }
 
+    fn undo_advice(&self) -> Text {
+        let advice = text![
+            "If something is wrong, stop the control-plane nodes again and ",
+            Remedy::Undo
+        ];
+        let has_old_volumes = self.facts().all(|part| !part.retired.is_empty());
+        advice.and((!has_old_volumes).then_some("You then need another restore"))
+    }
+
     fn check_step(&self) -> Step {
         let restored = self.started_members(|part| part.stages.concat().into_iter().collect());
         let is_complete = self
@@ -210,7 +224,7 @@ impl<'a> Cutover<'a> {
         } else {
             check_members
         };
-        Step::new(check(self.first().etcdctl, &restored)).with_details(undo_advice())
+        Step::new(check(self.first().etcdctl, &restored)).with_details(self.undo_advice())
     }
 
     fn closing_steps(&self) -> Vec<Step> {
@@ -246,10 +260,10 @@ impl<'a> Cutover<'a> {
             Some(_) => {
                 "If any node has run in this region since before the restore, replace all nodes"
             }
-            None => "Replace all nodes",
+            None => "Replace all nodes, including workers",
         };
         let mut replace = replace_nodes_step(&self.first().etcd_cluster.cluster, instruction);
-        for part in self.facts() {
+        for part in self.facts().filter(|part| part.is_rollback) {
             replace.details = replace.details.and(part.lost_revisions.clone());
         }
         let mut steps = vec![replace];
@@ -306,7 +320,7 @@ pub(crate) fn apply_step(is_refused: bool) -> Step {
 /// itself, because it has no write permissions.
 pub(crate) fn permission_check_step() -> Step {
     Step::new(text![
-        "To check whether a policy would deny the restore, ",
+        "To check whether an AWS policy would deny the restore, ",
         Remedy::AskRestore
     ])
     .with_details("This changes nothing")
@@ -364,13 +378,6 @@ fn save_newer_backup_advice() -> Text {
         links::NEWER_STORE_BACKUP,
         "): ",
         Shell::new(Tool::Aws, copy)
-    ]
-}
-
-fn undo_advice() -> Text {
-    text![
-        "If something is wrong, stop the control-plane nodes again and ",
-        Remedy::Undo
     ]
 }
 
