@@ -341,7 +341,7 @@ pub fn render_error(viewer: &ViewContext, reason: &Text) -> String {
     };
     let reason = html! { p { (viewer.render_message(&reason)) } };
     let body = html! {
-        (notice(Badge::Partial, "The request was not completed", &reason))
+        (notice(Badge::Partial, "The request was not completed:", &reason))
         div class="actions" { (viewer.retry_button("Try again", retry_style)) }
     };
     render_page(

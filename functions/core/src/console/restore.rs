@@ -351,17 +351,22 @@ fn button_or_text(span: Span<'_>, buttons: &ChecklistButtons) -> Option<Markup> 
     let Span::Part { part, .. } = span else {
         return None;
     };
-    let button = |button: &Option<Markup>, fallback: &str| {
+    let button = |lead: &str, button: &Option<Markup>, fallback: &str| {
         if let Some(button) = button {
-            html! { div class="actions" { (button) } }
+            html! { (lead) div class="actions" { (button) } }
         } else {
             html! { (fallback) }
         }
     };
     Some(match part {
-        Part::Do(Remedy::AskRestore) => button(&buttons.dry_run, "ask the restore function"),
-        Part::Do(Remedy::Apply) => button(&buttons.apply, "Apply the plan"),
-        Part::Do(Remedy::NextStage) => button(&buttons.next_stage, "apply the next stage"),
+        Part::Do(Remedy::AskRestore) => {
+            button("choose", &buttons.dry_run, "ask the restore function")
+        }
+        // This button is a step of its own. The others end a sentence.
+        Part::Do(Remedy::Apply) => button("", &buttons.apply, "Apply the plan"),
+        Part::Do(Remedy::NextStage) => {
+            button("choose", &buttons.next_stage, "apply the next stage")
+        }
         Part::Do(Remedy::Undo) => html! { "choose Undo" },
         // The view has a separate button for planning again, and no buttons for the other remedies.
         _ => return None,

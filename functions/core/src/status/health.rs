@@ -357,8 +357,9 @@ fn mark_waiting_members(members: &mut [MemberHealth], restores: &[UnfinishedRest
 }
 
 fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
+    let time = slot.readable();
     text![
-        "Change nothing yet: recovery point {slot} may show that members were removed, or are \
+        "Change nothing yet: recovery point {time} may show that members were removed, or are \
          working again. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ]

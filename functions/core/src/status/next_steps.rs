@@ -194,8 +194,9 @@ fn replace_lost_members(health: &HealthReport) -> Vec<Step> {
     // Append the advice to verify the partial point to the last step, so that an operator who skips
     // ahead still checks the other members.
     if let (Some(last), Some(slot)) = (steps.last_mut(), health.unread_partial) {
+        let time = slot.readable();
         last.push(text![
-            ". To check the other members in the partial point of {slot}, ",
+            ". To check the other members in the partial point of {time}, ",
             Remedy::send(verify_event(&health.etcd_cluster, slot))
         ]);
     }

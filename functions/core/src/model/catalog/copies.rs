@@ -213,7 +213,7 @@ impl CopiedHistory {
         };
         let best = within_limit.or_else(|| self.catalog.recommend(&DataRequest::default()));
         let copies = best.map_or("the copies".to_owned(), |best| {
-            format!("the copy of {}", Slot::at(best.entry.time))
+            format!("the copy of {}", Slot::at(best.entry.time).readable())
         });
         let message = text![
             "this region's data of {id} may be stale: ",

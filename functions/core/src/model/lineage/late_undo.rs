@@ -89,7 +89,8 @@ impl Lineage {
             .branch(None)
             .run_since(fork)
             .filter(|_| is_rollback)?
-            .last;
+            .last
+            .readable();
         let message = format!(
             "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
              alarm once, after the next verified backup. Recovery point {last} has their data"
@@ -129,6 +130,7 @@ impl LateUndo {
         } else {
             "To plan the restore of those writes,"
         };
+        let first = first.readable();
         let details = text![
             "{id} ran on restored volumes from {first}, and then returned to the old ones. If you \
              undid that restore, there is nothing to do. Otherwise something has tagged the old \

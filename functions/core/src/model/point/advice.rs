@@ -74,8 +74,9 @@ pub(crate) fn unsupported_point_advice(
         replace: replace.then_some(true),
         ..unverified_plan_event(etcd_cluster, slot)
     };
+    let time = slot.readable();
     text![
-        "This tool cannot read the etcd data in {slot}, so it cannot determine a safe start \
+        "This tool cannot read the etcd data in {time}, so it cannot determine a safe start \
          order. To restore that point with all members at once, ",
         Remedy::send(event)
     ]

@@ -44,13 +44,14 @@ impl<'a> RecoveryPoints<'a> {
         }
         let existing = match (points.first(), points.last()) {
             (Some(newest), Some(oldest)) => {
-                format!("there are points from {} to {}", oldest.slot, newest.slot)
+                let (oldest, newest) = (oldest.slot.readable(), newest.slot.readable());
+                format!("there are points from {oldest} to {newest}")
             }
             _ => "there are none in this account and region".to_owned(),
         };
-        let etcd_cluster = &self.etcd_cluster;
+        let (etcd_cluster, time) = (&self.etcd_cluster, slot.readable());
         let message = text![
-            "{etcd_cluster} has no recovery point {slot}; {existing}. To see them, ",
+            "{etcd_cluster} has no recovery point {time}; {existing}. To see them, ",
             Remedy::send(etcd_cluster.event(Mode::List)),
         ];
         Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))

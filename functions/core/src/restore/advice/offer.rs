@@ -105,17 +105,21 @@ impl<'a> Advisor<'a> {
         }
         let mut offer = self.offer(&best);
         let mut description = describe(&best, self.now);
+        let skipped = self.catalog.newer_data(best.entry.time, self.wanted);
+        let mut skipped = skipped.filter(|_| !best.is_searching);
         if let Some(region) = self.copied_from {
             let id = self.etcd_cluster;
             description = text!["For {id}, use the copies from {region}. ", description];
             for undo in self.catalog.lineage.late_undos() {
                 description.push(text![". In the source, ", undo.finding()]);
             }
+            // This region may have a point of the same time.
+            if let Some(skipped) = &mut skipped {
+                skipped.name = format!("{} of {region}", skipped.name);
+            }
         }
         offer.explanations.insert(0, description);
-        if !best.is_searching
-            && let Some(skipped) = self.catalog.newer_data(best.entry.time, self.wanted)
-        {
+        if let Some(skipped) = skipped {
             offer.explanations.insert(0, skipped.describe().into());
         }
         Some(offer.into())

@@ -230,8 +230,9 @@ fn skipped_etcd_warning(
 /// Warns about a point that may hold a new etcd, where no pair of verified points proves it.
 fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
     let id = &situation.evidence.own.health.etcd_cluster;
+    let time = slot.readable();
     let message =
-        format!("{slot} may hold an empty etcd: nothing links it to the earlier data of {id}");
+        format!("{time} may hold an empty etcd: nothing links it to the earlier data of {id}");
     let branch = situation.catalog().lineage.branch(Some(slot.time()));
     (!branch.continuity(slot).is_wanted()).then(|| id.warning(WarningType::DataReplaced, message))
 }
@@ -265,7 +266,8 @@ fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
         .filter(|old| old.replacement().is_some_and(is_unknown) && !old.is_retired_for_blank())
         .filter(|old| was_retired_from(old, id))
         .filter_map(Volume::retired_at)
-        .find(|retired_at| retired_at.time() >= best.time)?;
+        .find(|retired_at| retired_at.time() >= best.time)?
+        .readable();
     let message = format!(
         "the volumes of the restore at {retired_at} were lost before any backup, so nothing shows \
          which point it used. If it discarded data on purpose, select that point"
@@ -317,8 +319,9 @@ fn skipped_warning(situation: &Situation<'_>, selection: &RestoreSelection<'_>) 
             plan: Some(Box::new(situation.resolved.original())),
             ..verify_event(id, slot)
         });
+        let time = slot.readable();
         message = message.and(Some(text![
-            "To lose fewer writes, first verify {slot}: ",
+            "To lose fewer writes, first verify {time}: ",
             verify
         ]));
     }

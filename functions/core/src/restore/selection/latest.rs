@@ -101,7 +101,8 @@ fn reason_to_skip(
     }
     if must_start && let Some(damaged) = find_damaged_predecessor(point, points) {
         return Some(text![
-            "it has not been verified, and etcd could not start from {damaged}"
+            "it has not been verified, and etcd could not start from ",
+            damaged.readable()
         ]);
     }
     if requirements.verified && point.verdict() != Some(Verdict::Ok) {
@@ -115,10 +116,11 @@ pub(super) fn earlier_damage_warning(
     point: &RecoveryPoint,
     points: &RecoveryPoints<'_>,
 ) -> Option<Warning> {
-    let damaged = find_damaged_predecessor(point, points)?;
+    let damaged = find_damaged_predecessor(point, points)?.readable();
     let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
+    let time = slot.readable();
     let message = text![
-        "{slot} has not been verified, and etcd could not start from the same volumes at \
+        "{time} has not been verified, and etcd could not start from the same volumes at \
          {damaged}. To verify it first, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ];

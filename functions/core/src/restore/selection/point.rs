@@ -245,7 +245,7 @@ fn missing_snapshot_refusals(
         if has_snapshot(point, member, SnapshotState::Completed) {
             continue;
         }
-        let snapshot = format!("{}: member {member}'s snapshot", point.slot);
+        let snapshot = format!("{}: member {member}'s snapshot", point.slot.readable());
         let refusal = if has_snapshot(point, member, SnapshotState::Pending) {
             let message = text!["{snapshot} is still pending: wait, or choose an older point"];
             Refusal::new(RefusalKind::SnapshotNotCompleted, message)

@@ -1,6 +1,7 @@
 //! Tests for snapshot selection, and for the snapshot tags that it relies on.
 
 use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::humanize::format_utc;
 
 use super::SnapshotState::{Completed, Error, Pending};
 use super::*;
@@ -227,8 +228,8 @@ fn latest_verified_requires_all_members_ok() {
 fn missing_point_snapshot_or_member_is_refused() {
     let to_events =
         |snapshot: Snapshot| snapshot.with_backup_tags(&[(tags::SNAPSHOT_ETCD_CLUSTER, "events")]);
-    let available =
-        format!("no recovery point {OLDER_SLOT}; there are points from {SLOT} to {SLOT}");
+    let [missing, only] = [OLDER_SLOT, SLOT].map(|time| format_utc(time.parse().unwrap()));
+    let available = format!("no recovery point {missing}; there are points from {only} to {only}");
     for (request, snapshots, reason) in [
         (
             RestoreRequest::for_slot(OLDER_SLOT),
