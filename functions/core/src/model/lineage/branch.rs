@@ -130,6 +130,11 @@ impl<'a> Branch<'a> {
         })
     }
 
+    /// Returns whether the point existed at the time that the branch is for.
+    pub(super) fn is_by_then(&self, slot: Slot) -> bool {
+        self.as_of.is_none_or(|as_of| slot.time() <= as_of)
+    }
+
     pub(super) fn includes(&self, line: LineId, time: Timestamp) -> bool {
         self.stretch(line, time).is_some()
     }

@@ -7,6 +7,7 @@
 
 mod baseline;
 mod branch;
+pub(crate) mod last_writes;
 pub(crate) mod late_undo;
 pub(crate) mod regions;
 pub mod replacement;
@@ -139,6 +140,11 @@ impl Continuity {
     /// Returns whether nothing suggests that the point has other data than the wanted.
     pub(crate) fn is_wanted(self) -> bool {
         matches!(self, Self::Continues | Self::Assumed(_))
+    }
+
+    /// Like [`Self::is_wanted`], but also true while a verdict could still decide.
+    pub(crate) fn may_be_wanted(self) -> bool {
+        !matches!(self, Self::Replaced | Self::Discarded)
     }
 }
 

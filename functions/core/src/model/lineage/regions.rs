@@ -4,11 +4,15 @@
 //! that it restored. Times alone cannot say which has the wanted data, because a region that returns
 //! after a failover goes on taking snapshots of its stale volumes.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::{Branch, Continuity, Line, Lineage, Origin};
+use super::last_writes::LastWrites;
+use super::{Branch, Line, Lineage, Origin};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::grouping::group_points;
@@ -65,69 +69,61 @@ pub(crate) enum WantedRegion {
     Unknown,
 }
 
-/// The last point that may have writes which the point before it lacks.
+/// What etcd has done in this region since the failover.
+#[derive(Debug, Clone, Copy)]
+enum LocalState {
+    /// Nothing shows that a node has ever had the restored volumes.
+    NeverRan,
+    /// It runs or has run, but no point has more than the restored copy.
+    Idle,
+    /// A new etcd replaced it before any point had more than the restored copy.
+    Wiped,
+    /// A point has more than the restored copy, or is unverified and so may have.
+    Wrote,
+}
+
+/// What the copies show of the source's etcd since the failover.
 #[derive(Clone, Copy)]
-pub(crate) struct LastWrites {
-    pub slot: Slot,
-    /// The last verified revision, with the first point that has it.
-    pub revision: Option<(i64, Slot)>,
-    /// The time after which etcd made these writes.
-    after: Timestamp,
-    until: Timestamp,
+enum SourceState {
+    /// It is down, or only takes snapshots of the same data.
+    Idle,
+    /// Its newest copy is unverified.
+    MayHaveWritten,
+    Wrote,
 }
 
 impl Lineage {
-    /// Compares this region's data with the lineage of the copies from `region`.
+    /// Compares this region's data with `source`, the lineage of the copies from `region`.
+    ///
+    /// For example, a failover at 10:30 restores the copy of 09:00, with revision 100. If this
+    /// region's point of 11:00 has revision 120, and the source's still has 100, this region is
+    /// wanted. If the source's has 110, each has writes that the other lacks.
     pub(crate) fn wanted_region(
         &self,
         region: &Region,
-        copies: &Self,
+        source: &Self,
         as_of: Option<Timestamp>,
     ) -> WantedRegion {
-        let local = self.branch(as_of);
-        let own = local.last_writes();
-        let (proven, unproven) = copies.branch(as_of).proven_and_unproven_writes();
-        let is_deleted = own.is_some_and(|own| {
-            let mut later = self.points.range(own.slot..);
-            later.any(|(slot, point)| point.ends_cluster && local.is_by_then(*slot))
-        });
-        if is_deleted {
-            // A failback and a failover that was called off both end with a deletion here.
-            // A lower revision in the source may be a wipe that the copies do not show.
-            let has_moved_on = own.zip(proven).is_some_and(|(own, source)| {
-                source.after > own.until && source.revision >= own.revision
-            });
-            return if has_moved_on {
-                WantedRegion::Source
-            } else {
-                WantedRegion::Unknown
-            };
+        let (local, source) = (self.branch(as_of), source.branch(as_of));
+        if let Some(writes) = local.last_writes()
+            && local.is_deleted_after(writes.slot)
+        {
+            return wanted_after_deletion(writes, &source);
         }
         let Some(restored_at) = local.last_restore_since_failover(region) else {
             return WantedRegion::Unknown;
         };
-        // Until etcd runs on them, restored volumes only show a choice among the copies of that time.
-        let is_in_use = self.is_attached || own.is_some_and(|own| own.until > restored_at);
-        let is_later = |writes: Option<LastWrites>| {
-            writes.is_some_and(|it| {
-                it.until > restored_at
-                    || (!is_in_use && copies.is_copied_after(it.slot, restored_at))
-            })
-        };
-        let is_wiped = local.ends_in_new_etcd();
-        let is_built_upon = as_of.is_none_or(|time| self.has_writes_from(time))
-            && self.branch(None).goes_beyond_failover();
-        if own.is_none() && !self.is_attached && !is_built_upon && !is_wiped {
-            // Nothing shows that etcd has run here, so the failover may have discarded nothing.
-            WantedRegion::Source
-        } else if !is_later(proven) && !is_later(unproven) {
-            WantedRegion::This
-        } else if own.is_none() && is_wiped {
-            WantedRegion::Source
-        } else if is_later(proven) {
-            WantedRegion::Unknown
-        } else {
-            WantedRegion::ProbablyThis
+        let source_state = source_state(&source, &local, restored_at);
+        match (local_state(&local), source_state) {
+            // The failover may have been called off, and then it has discarded nothing.
+            (LocalState::NeverRan, _) => WantedRegion::Source,
+            (_, SourceState::Idle) => WantedRegion::This,
+            // This region has no write to lose.
+            (LocalState::Wiped, _) => WantedRegion::Source,
+            (LocalState::Idle | LocalState::Wrote, SourceState::MayHaveWritten) => {
+                WantedRegion::ProbablyThis
+            }
+            (LocalState::Idle | LocalState::Wrote, SourceState::Wrote) => WantedRegion::Unknown,
         }
     }
 
@@ -164,6 +160,56 @@ impl Lineage {
     }
 }
 
+/// A failback and a failover that was called off both end with the cluster's deletion here. Only
+/// after a failback does the source continue from this region's last writes.
+fn wanted_after_deletion(local: LastWrites, source: &Branch<'_>) -> WantedRegion {
+    let Some(source) = source.last_proven_writes() else {
+        return WantedRegion::Unknown;
+    };
+    // A lower revision in the source may be a wipe that the copies do not show.
+    if source.after > local.until && source.revision >= local.revision {
+        WantedRegion::Source
+    } else {
+        WantedRegion::Unknown
+    }
+}
+
+fn local_state(local: &Branch<'_>) -> LocalState {
+    if local.last_writes().is_some() {
+        return LocalState::Wrote;
+    }
+    if local.ends_in_new_etcd() {
+        return LocalState::Wiped;
+    }
+    // As of an earlier time, what came later also shows that etcd ran.
+    let lineage = local.lineage;
+    let leads_to_today = local.as_of.is_none_or(|time| lineage.has_writes_from(time));
+    if lineage.is_attached || (leads_to_today && lineage.branch(None).goes_beyond_failover()) {
+        LocalState::Idle
+    } else {
+        LocalState::NeverRan
+    }
+}
+
+/// `restored_at` is the time of this region's last restore, when the operator last chose its data.
+fn source_state(source: &Branch<'_>, local: &Branch<'_>, restored_at: Timestamp) -> SourceState {
+    let has_written = local.last_writes().is_some_and(|it| it.until > restored_at);
+    let is_in_use = local.lineage.is_attached || has_written;
+    let is_new = |writes: LastWrites| {
+        // Until etcd runs on them, restored volumes show only a choice among the copies that had
+        // arrived.
+        let arrived_late = source.lineage.is_copied_after(writes.slot, restored_at);
+        writes.until > restored_at || (arrived_late && !is_in_use)
+    };
+    if source.last_proven_writes().is_some_and(is_new) {
+        SourceState::Wrote
+    } else if source.last_writes().is_some_and(is_new) {
+        SourceState::MayHaveWritten
+    } else {
+        SourceState::Idle
+    }
+}
+
 impl<'a> Branch<'a> {
     /// Returns the copy that the branch descends from, if it is from `region`, and the time of the
     /// last restore.
@@ -195,65 +241,16 @@ impl<'a> Branch<'a> {
         Some(*time)
     }
 
-    /// Returns `None` if no point has more than the copy that the branch descends from. The writes of
-    /// a new etcd that nobody has accepted do not count.
-    pub(crate) fn last_writes(&self) -> Option<LastWrites> {
-        let (proven, unproven) = self.proven_and_unproven_writes();
-        unproven.or(proven)
-    }
-
-    /// Returns the last writes that a verdict or a restore shows, and any unverified point since.
-    fn proven_and_unproven_writes(&self) -> (Option<LastWrites>, Option<LastWrites>) {
-        let progress = |position: &RaftPosition| (position.revision, position.commit);
-        let restored = self.restored_copy().and_then(|copy| copy.position.as_ref());
-        let mut known = restored.map(progress);
-        let (mut last_line, mut last_verified, mut last_position) = (None, None, restored);
-        let (mut proven, mut unproven) = (None::<LastWrites>, None);
-        for (&slot, point) in &self.lineage.points {
-            let is_unwanted = matches!(
-                self.continuity(slot),
-                Continuity::Replaced | Continuity::Discarded
-            );
-            if !point.has_quorum || is_unwanted || !self.is_by_then(slot) {
-                continue;
-            }
-            let position = point.position.as_deref();
-            let has_moved = last_line
-                .replace(point.line)
-                .is_some_and(|line| line != point.line);
-            // The points that showed a move may have been pruned.
-            let is_restored = match position.zip(last_position) {
-                Some((new, old)) => new.has_lost_data_since(old) || (has_moved && new != old),
-                None => has_moved,
-            };
-            if is_restored {
-                (known, last_verified) = (None, None);
-            }
-            let revision = position.and_then(|it| Some((it.revision?, slot)));
-            let writes = LastWrites {
-                slot,
-                revision: revision.or(proven.and_then(|earlier| earlier.revision)),
-                after: last_verified.unwrap_or(point.started),
-                until: point.started,
-            };
-            if is_restored || position.map(progress) > known {
-                (known, proven) = (position.map(progress), Some(writes));
-            }
-            last_position = position.or(last_position);
-            unproven = position.is_none().then_some(writes);
-            last_verified = position.map(|_| point.started).or(last_verified);
-        }
-        (proven, unproven)
-    }
-
     /// Returns whether etcd has written since the failover, or one of its points was restored.
     fn goes_beyond_failover(&self) -> bool {
         let mut slots = self.lineage.points.keys();
         self.last_writes().is_some() || slots.any(|slot| self.is_before_restore(*slot))
     }
 
-    fn is_by_then(&self, slot: Slot) -> bool {
-        self.as_of.is_none_or(|as_of| slot.time() <= as_of)
+    /// Returns whether an operator has confirmed the cluster's deletion at this point or later.
+    fn is_deleted_after(&self, slot: Slot) -> bool {
+        let mut later = self.lineage.points.range(slot..);
+        later.any(|(slot, point)| point.ends_cluster && self.is_by_then(*slot))
     }
 
     pub(crate) fn restored_copy(&self) -> Option<&'a RestoredCopy> {

@@ -1,22 +1,21 @@
 //! Tests for the rules that the simulated histories do not reach.
 
-use super::regions::CopiedPoints;
-use crate::model::ec2::ids::Region;
 use std::sync::Arc;
 
 use jiff::SignedDuration;
 
+use super::regions::CopiedPoints;
 use super::replacement::DataReplacement;
 use super::*;
-use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::ids::{Region, SnapshotId};
 use crate::model::fixtures::{MEMBERS, main_etcd_cluster, point};
 use crate::model::snapshot::SnapshotState::Completed;
 
-fn point_at(hour: u8) -> RecoveryPoint {
+pub(super) fn point_at(hour: u8) -> RecoveryPoint {
     point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3])
 }
 
-fn with_new_volumes(point: RecoveryPoint, members: &[&str]) -> RecoveryPoint {
+pub(super) fn with_new_volumes(point: RecoveryPoint, members: &[&str]) -> RecoveryPoint {
     members.iter().fold(point, |point, member| {
         point.with_volume(member, &format!("vol-{member}-new"))
     })
@@ -232,7 +231,7 @@ fn warning_lasts_30_days_or_until_restore() {
 }
 
 /// Returns a point of new volumes that were restored from this snapshot.
-fn restored_from(source: &str, point: RecoveryPoint) -> RecoveryPoint {
+pub(super) fn restored_from(source: &str, point: RecoveryPoint) -> RecoveryPoint {
     let mut point = with_new_volumes(point, &MEMBERS);
     for snapshot in &mut point.snapshots {
         Arc::make_mut(&mut snapshot.volume).source = SnapshotId::parse(source).ok();

@@ -97,10 +97,8 @@ fn describe_wanted(
     time: Timestamp,
 ) -> Vec<Text> {
     let (catalog, limit) = (situation.catalog(), situation.wanted.limit);
-    let is_unwanted = |entry: &DataEntry| {
-        let continuity = entry.continuity(&catalog.lineage.branch(None));
-        matches!(continuity, Continuity::Replaced | Continuity::Discarded)
-    };
+    let branch = catalog.lineage.branch(None);
+    let is_unwanted = |entry: &DataEntry| !entry.continuity(&branch).may_be_wanted();
     let is_elsewhere = selection.entry(catalog).is_some_and(is_unwanted);
     let newest = catalog.newest_skipped(time, limit);
     let mut sentences = Vec::new();
