@@ -69,7 +69,9 @@ impl<'a> Branch<'a> {
                         ..Stretch::whole(parent)
                     });
                 }
-                Origin::Cut { parent, .. } if !is_restored && !lineage.is_settled(stretch.line) => {
+                Origin::Cut { parent, .. }
+                    if !is_restored && !lineage.has_taken_over(stretch.line) =>
+                {
                     stretch.is_unaccepted = true;
                     next = Some(Stretch::whole(parent));
                 }

@@ -209,8 +209,9 @@ impl Lineage {
         last_move.map_or(0, |(_, line)| *line)
     }
 
-    /// Returns whether a line that began with a cut has taken over from the one before it.
-    fn is_settled(&self, line: LineId) -> bool {
+    /// Returns whether the new etcd of a cut has become the wanted one: it was accepted, was
+    /// restored, or is 30 days old.
+    fn has_taken_over(&self, line: LineId) -> bool {
         let line = &self.lines[line];
         let newest = self.points.keys().next_back();
         let is_old = newest

@@ -16,7 +16,8 @@ use crate::model::point::retention::REPLACEMENT_RETENTION;
 type Series<'a> = Vec<(Slot, &'a TracedPoint)>;
 
 impl TracedPoint {
-    /// Returns whether the verdicts would show a loss, if nothing else explained it.
+    /// Returns whether the point has another cluster ID or a lower position. That is a loss, unless
+    /// a restore explains it.
     fn is_setback_from(&self, earlier: &Self) -> bool {
         let positions = self.position.as_ref().zip(earlier.position.as_ref());
         positions.is_some_and(|(new, old)| new.has_lost_data_since(old))

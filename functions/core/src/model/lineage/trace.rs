@@ -2,6 +2,7 @@
 //!
 //! A point's volumes say which line it is on. Its verdicts then confirm that, or cut the line.
 
+mod doubts;
 mod placement;
 mod verdicts;
 
@@ -61,7 +62,7 @@ struct Tracer<'a> {
     /// The volumes whose last verdict was `corrupt`.
     damaged: BTreeSet<&'a VolumeId>,
     /// The point to verify, for each line that may have been wiped before its first verdict.
-    witnesses: BTreeMap<LineId, Slot>,
+    unchecked_lines: BTreeMap<LineId, Slot>,
     /// The points with too few volumes to show which line they are on.
     unplaced: Vec<&'a RecoveryPoint>,
     /// One for each line.
@@ -154,7 +155,7 @@ impl<'a> Tracer<'a> {
             volumes: BTreeMap::new(),
             forks: BTreeMap::new(),
             damaged: BTreeSet::new(),
-            witnesses: BTreeMap::new(),
+            unchecked_lines: BTreeMap::new(),
             unplaced: Vec::new(),
             baselines: Vec::new(),
         };
@@ -198,12 +199,12 @@ impl<'a> Tracer<'a> {
         } else {
             self.unplaced.push(point);
         }
-        let judged = self.judge(point, &snapshots);
+        let traced = self.follow_verdicts(point, &snapshots);
 
-        let line = &mut self.lineage.lines[judged.line];
+        let line = &mut self.lineage.lines[traced.line];
         line.first_point.get_or_insert(point.slot);
         line.is_accepted |= point.snapshots.iter().any(|it| it.data_accepted);
-        self.lineage.points.insert(point.slot, judged);
+        self.lineage.points.insert(point.slot, traced);
     }
 
     fn finish(mut self, members: &[VolumeOrigin<'a>], quorum: usize) -> Lineage {

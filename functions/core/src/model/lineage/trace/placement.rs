@@ -65,7 +65,7 @@ impl<'a> Tracer<'a> {
                     line = replaced;
                 }
                 Origin::Cut { parent, .. } => {
-                    loses_accepted_etcd |= self.lineage.is_settled(line);
+                    loses_accepted_etcd |= self.lineage.has_taken_over(line);
                     line = parent;
                 }
             }

@@ -7,10 +7,12 @@
 //! (`UpgradeInPlaceSupported` and `stopForUpgrade`, etcd-manager). If all volumes are lost, kops
 //! creates blank ones, on which a new etcd can start.
 
+#[cfg(test)]
+mod tests;
+
 use super::Tracer;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::baseline::Comparison;
-use crate::model::lineage::switches::VolumeOrigin;
 use crate::model::lineage::{Continuity, LineId, Origin, TracedPoint};
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -34,22 +36,95 @@ impl MemberState<'_> {
     }
 }
 
+/// What a point's verdicts say about the line that its volumes are on.
+///
+/// For example, after a point with the cluster ID `c1` and revision 500:
+///
+/// - `c1` at 510 stays, even if one member was wiped, because that member rejoins.
+/// - `c2`, or `c1` at 3, cuts the line. If `c1` at 500 follows `c2`, it resumes the line.
+/// - Unverified snapshots of blank volumes are unlinked.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Judgment {
+    /// Nothing shows that a quorum has lost the line's data.
+    Stay,
+    /// A quorum is on blank volumes, and no verdict shows that they have received the line's data.
+    Unlinked,
+    /// A quorum holds a new etcd.
+    Cut,
+    /// A quorum has the data of this earlier line again.
+    Resume(LineId),
+}
+
+impl Judgment {
+    /// Returns whether the member runs another etcd than the quorum.
+    fn is_stray(self, member: &MemberState<'_>) -> bool {
+        match self {
+            Self::Stay | Self::Unlinked => member.is(Comparison::Other),
+            Self::Cut | Self::Resume(_) => member.is(Comparison::Same),
+        }
+    }
+}
+
 impl<'a> Tracer<'a> {
-    pub(super) fn judge(
+    /// Moves to the line that the point's verdicts show, and traces the point on it.
+    pub(super) fn follow_verdicts(
         &mut self,
         point: &'a RecoveryPoint,
         snapshots: &[&'a ManagedSnapshot],
     ) -> TracedPoint {
-        let needed = quorum(point.expected_members().len());
-        let mut members = self.member_states(snapshots);
-        self.compare(&mut members);
-        // A single member that was wiped rejoins, so only a quorum can lose data.
-        if members.iter().filter(|it| it.is(Comparison::Other)).count() >= needed {
-            self.leave_line(point, &mut members, needed);
+        self.record_damage(snapshots);
+        let members = self.member_states(snapshots);
+        let judgment = self.judge(point, &members);
+        match judgment {
+            Judgment::Stay | Judgment::Unlinked => {}
+            Judgment::Cut => self.cut_line(point, &members),
+            Judgment::Resume(line) => self.move_to(line, point.started()),
         }
-        let is_verified = members.iter().filter(|it| it.position.is_some()).count() >= needed;
+        self.record_members(point, members, judgment)
+    }
+
+    fn judge(&self, point: &RecoveryPoint, members: &[MemberState<'_>]) -> Judgment {
+        let needed = quorum(point.expected_members().len());
+        let with_other_data = members.iter().filter(|it| it.is(Comparison::Other)).count();
+        if with_other_data >= needed {
+            return match self.resumed_line(members, needed) {
+                Some(line) => Judgment::Resume(line),
+                None => Judgment::Cut,
+            };
+        }
+        let unproven = members
+            .iter()
+            .filter(|it| it.is_newcomer && it.comparison.is_none());
+        if with_other_data + unproven.count() >= needed && !self.counts_as_accepted(point) {
+            return Judgment::Unlinked;
+        }
+        Judgment::Stay
+    }
+
+    fn cut_line(&mut self, point: &RecoveryPoint, members: &[MemberState<'_>]) {
+        let is_known =
+            |member: &MemberState<'_>| self.volumes.contains_key(&member.snapshot.volume.id);
+        let origin = Origin::Cut {
+            parent: self.lineage.current_line(),
+            is_on_new_volumes: !members.iter().any(is_known),
+        };
+        self.doubt_predecessors(point);
+        self.begin_line(origin, point.started());
+    }
+
+    /// Adds the members' volumes and positions to the current line, except those of strays.
+    fn record_members(
+        &mut self,
+        point: &RecoveryPoint,
+        members: Vec<MemberState<'a>>,
+        judgment: Judgment,
+    ) -> TracedPoint {
+        let (line, needed) = (
+            self.lineage.current_line(),
+            quorum(point.expected_members().len()),
+        );
         let mut traced = TracedPoint {
-            line: self.lineage.current_line(),
+            line,
             started: point.started(),
             link: Continuity::Continues,
             strays: Vec::new(),
@@ -60,32 +135,32 @@ impl<'a> Tracer<'a> {
                 .any(|it| it.position.is_none() && it.snapshot.needs_verdict()),
             ends_cluster: accepted_at(point).is_some(),
         };
-        let unlinked = members.iter().filter(|member| {
-            member.is(Comparison::Other) || (member.is_newcomer && member.comparison.is_none())
-        });
-        if unlinked.count() >= needed && !self.counts_as_accepted(point) {
+        if judgment == Judgment::Unlinked {
             traced.link = self.link_of_blank_volumes(point, &traced);
             return traced;
         }
-        if is_verified && self.baselines[traced.line].is_empty() {
-            let witness = self.earliest_witness(point);
-            self.witnesses
-                .extend(witness.map(|slot| (traced.line, slot)));
-        }
-        if is_verified && let Some(&slot) = self.witnesses.get(&traced.line) {
-            traced.link = Continuity::Assumed(slot);
+        let is_verified = members.iter().filter(|it| it.position.is_some()).count() >= needed;
+        if is_verified {
+            if self.baselines[line].is_empty()
+                && let Some(earlier) = self.point_to_compare_with(point)
+            {
+                self.unchecked_lines.insert(line, earlier);
+            }
+            if let Some(&earlier) = self.unchecked_lines.get(&line) {
+                traced.link = Continuity::Assumed(earlier);
+            }
         }
         for member in members {
             let snapshot = member.snapshot;
-            if member.is(Comparison::Other) {
+            if judgment.is_stray(&member) {
                 traced.strays.push(snapshot.member_ref.member.clone());
                 continue;
             }
             if traced.has_quorum {
-                self.volumes.insert(&snapshot.volume.id, traced.line);
+                self.volumes.insert(&snapshot.volume.id, line);
             }
             if let Some(position) = member.position.filter(|_| is_verified) {
-                self.baselines[traced.line].record(snapshot, position.clone());
+                self.baselines[line].record(snapshot, position.clone());
                 let positions = traced.position.into_iter().chain([Box::new(position)]);
                 traced.position = positions.max_by_key(|it| (it.revision, it.commit));
             }
@@ -93,25 +168,34 @@ impl<'a> Tracer<'a> {
         traced
     }
 
-    /// A volume reads as corrupt until its member has joined, which says nothing about any etcd.
-    fn member_states(&mut self, snapshots: &[&'a ManagedSnapshot]) -> Vec<MemberState<'a>> {
+    fn record_damage(&mut self, snapshots: &[&'a ManagedSnapshot]) {
+        for &snapshot in snapshots {
+            if snapshot.is_corrupt() {
+                self.damaged.insert(&snapshot.volume.id);
+            } else if snapshot.position().is_some() {
+                self.damaged.remove(&snapshot.volume.id);
+            }
+        }
+    }
+
+    fn member_states(&self, snapshots: &[&'a ManagedSnapshot]) -> Vec<MemberState<'a>> {
         let mut members = Vec::new();
         for &snapshot in snapshots {
-            let (volume, position) = (&snapshot.volume, snapshot.position());
-            if position.is_some() {
-                self.damaged.remove(&volume.id);
-            } else if snapshot.is_corrupt() {
-                self.damaged.insert(&volume.id);
+            // A volume reads as corrupt until its member has joined, which says nothing about any
+            // etcd.
+            if snapshot.is_corrupt() {
                 continue;
             }
+            let volume = &snapshot.volume;
             let is_new_blank = volume.created_blank && !self.volumes.contains_key(&volume.id);
             members.push(MemberState {
                 snapshot,
-                position,
+                position: snapshot.position(),
                 is_newcomer: is_new_blank && self.has_data_before(snapshot.slot),
                 comparison: None,
             });
         }
+        self.compare(&mut members);
         members
     }
 
@@ -165,31 +249,6 @@ impl<'a> Tracer<'a> {
                 .all(|known| position.is_in_other_cluster(known))
     }
 
-    /// Moves the members that have other data to the line of that data.
-    fn leave_line(
-        &mut self,
-        point: &RecoveryPoint,
-        members: &mut [MemberState<'a>],
-        needed: usize,
-    ) {
-        let is_known =
-            |member: &MemberState<'_>| self.volumes.contains_key(&member.snapshot.volume.id);
-        if let Some(line) = self.resumed_line(members, needed) {
-            self.move_to(line, point.started());
-        } else {
-            let origin = Origin::Cut {
-                parent: self.lineage.current_line(),
-                is_on_new_volumes: !members.iter().any(is_known),
-            };
-            self.doubt_predecessors(point);
-            self.begin_line(origin, point.started());
-        }
-        for member in members {
-            // Those that have kept the old data are now the strays.
-            member.comparison = Some(Comparison::other_if(member.is(Comparison::Same)));
-        }
-    }
-
     /// Returns the earlier line whose data has come back, as when it is moved out of the trashcan.
     /// Only a cluster ID that changes back shows that, because an empty etcd under protokube has the
     /// old IDs, and its position would in time look like the old data.
@@ -213,93 +272,6 @@ impl<'a> Tracer<'a> {
         None
     }
 
-    /// The data may have been replaced at any time since these volumes were last verified. A point
-    /// that would settle that is verified first. Otherwise the middle one halves the range.
-    fn doubt_predecessors(&mut self, point: &RecoveryPoint) {
-        let doubted = self.unverified_predecessors(point);
-        let middle = doubted.get(doubted.len().saturating_sub(1) / 2).copied();
-        let Some(next) = self.settling_point(point, &doubted).or(middle) else {
-            return;
-        };
-        for slot in doubted {
-            if let Some(earlier) = self.lineage.points.get_mut(&slot) {
-                earlier.link = Continuity::Unproven(next);
-            }
-        }
-    }
-
-    /// Returns the newest of the `earlier` points that is old enough for its etcd to count as accepted,
-    /// unless `point` is too.
-    fn settling_point(&self, point: &RecoveryPoint, earlier: &[Slot]) -> Option<Slot> {
-        let old = earlier
-            .iter()
-            .find(|slot| self.is_accepted_by_age(**slot))?;
-        (!self.is_accepted_by_age(point.slot)).then_some(*old)
-    }
-
-    /// Returns the point whose verdict would show whether etcd was wiped before `first`, its line's
-    /// first verified point, in the last 30 days: one of the same volumes, or else the one they were
-    /// restored from.
-    fn earliest_witness(&self, first: &RecoveryPoint) -> Option<Slot> {
-        // An acceptance tag does not count, because a forged one must not prevent an alarm.
-        if self.is_accepted_by_age(first.slot) {
-            return None;
-        }
-        let earlier = self.unverified_predecessors(first);
-        if let Some(&oldest) = earlier.last() {
-            return Some(self.settling_point(first, &earlier).unwrap_or(oldest));
-        }
-        let volumes: Vec<_> = first.snapshots.iter().map(VolumeOrigin::from).collect();
-        let source = self.source_point(&volumes)?;
-        let is_fork = matches!(
-            self.lineage.lines[self.lineage.current_line()].origin,
-            Origin::Fork { .. }
-        );
-        (is_fork && self.awaits_reading(source)).then_some(source.slot)
-    }
-
-    fn awaits_reading(&self, point: &RecoveryPoint) -> bool {
-        let snapshots = point.selected_snapshots();
-        self.lineage.points[&point.slot].has_quorum
-            && point.needs_verdict()
-            && snapshots.len() >= quorum(point.expected_members().len())
-            && snapshots.values().all(|snapshot| !snapshot.archived)
-    }
-
-    /// Returns the points of the same volumes that `verify` could read, since the last one on the
-    /// current line that it has read. The newest comes first.
-    fn unverified_predecessors(&self, point: &RecoveryPoint) -> Vec<Slot> {
-        let (line, volumes) = (self.lineage.current_line(), point.source_volumes());
-        let mut slots = Vec::new();
-        let earlier = self.points.partition_point(|it| it.slot >= point.slot);
-        for earlier in &self.points[earlier..] {
-            let traced = self.lineage.points.get(&earlier.slot);
-            let Some(traced) = traced.filter(|traced| traced.line == line) else {
-                continue;
-            };
-            if traced.position.is_some() {
-                break;
-            }
-            if self.awaits_reading(earlier) && !earlier.source_volumes().is_disjoint(&volumes) {
-                slots.push(earlier.slot);
-            }
-        }
-        slots
-    }
-
-    /// Judges a point in which a quorum is on blank volumes, and no verdict links them to the line.
-    fn link_of_blank_volumes(&self, point: &RecoveryPoint, traced: &TracedPoint) -> Continuity {
-        if traced.needs_verdict {
-            return Continuity::Unproven(point.slot);
-        }
-        let branch = self.lineage.branch(None);
-        let mut earlier = branch.points_before(point.slot);
-        match earlier.find(|(_, point)| point.may_have_wanted_data()) {
-            Some((slot, last)) if last.needs_verdict => Continuity::Unproven(slot),
-            _ => Continuity::Replaced,
-        }
-    }
-
     fn has_data_before(&self, end: Slot) -> bool {
         let branch = self.lineage.branch(None);
         let mut oldest_first = branch.points_before(end).rev();
@@ -311,7 +283,7 @@ impl<'a> Tracer<'a> {
         self.is_accepted_by_age(point.slot) || point.snapshots.iter().any(|it| it.data_accepted)
     }
 
-    fn is_accepted_by_age(&self, slot: Slot) -> bool {
+    pub(super) fn is_accepted_by_age(&self, slot: Slot) -> bool {
         self.points[0].slot.since(slot) >= REPLACEMENT_RETENTION
     }
 }
