@@ -254,7 +254,7 @@ impl VolumeSearch<'_> {
         let cluster = &self.expected.member_ref.etcd_cluster.cluster;
         self.expected_volume()
             .and_then(|volume| KopsGeneration::from_tags(&volume.tags, cluster))
-            .unwrap_or(KopsGeneration::From1_26)
+            .unwrap_or(KopsGeneration::NEWEST)
     }
 
     fn expected_volume(&self) -> Option<&Volume> {

@@ -3,7 +3,6 @@
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
-use crate::model::kops::discovery::ROLE_TAGS;
 use crate::model::restore_tags::retirement::decode_saved_tags;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::backup_tags::decode_volume_tags;
@@ -22,6 +21,17 @@ pub enum KopsGeneration {
 }
 
 impl KopsGeneration {
+    /// The generation to assume if no tags show one.
+    pub(crate) const NEWEST: Self = Self::From1_26;
+
+    fn is_newest(self) -> bool {
+        // This has no wildcard, so that a new generation compiles only once `NEWEST` is revisited.
+        match self {
+            Self::UpTo1_8 | Self::UpTo1_25 => false,
+            Self::NEWEST => true,
+        }
+    }
+
     /// Infers the generation from a volume's tags. Returns `None` if it is not one of this
     /// cluster's etcd volumes.
     pub(crate) fn from_tags(tags: &Tags, cluster: &Cluster) -> Option<Self> {
@@ -54,12 +64,12 @@ impl KopsGeneration {
         let mut newest = None;
         for generation in by_volumes.chain(by_snapshots) {
             // No generation is newer, so skip decoding the remaining snapshots.
-            if generation == Self::From1_26 {
+            if generation.is_newest() {
                 return generation;
             }
             newest = newest.max(Some(generation));
         }
-        newest.unwrap_or(Self::From1_26)
+        newest.unwrap_or(Self::NEWEST)
     }
 
     /// Infers the generation from the volume tags saved on a snapshot. Uses only this tool's
@@ -79,7 +89,7 @@ impl KopsGeneration {
         // kops never creates a volume from a snapshot, so a volume that came from a snapshot may
         // have been tagged manually and incompletely. Trust its tags only if they show the newest
         // generation.
-        if volume.snapshot.is_some() && generation != Self::From1_26 {
+        if volume.snapshot.is_some() && !generation.is_newest() {
             return None;
         }
         Some(generation)
@@ -91,7 +101,7 @@ impl KopsGeneration {
         match self {
             Self::UpTo1_8 => &[],
             Self::UpTo1_25 => &[tags::ROLE_MASTER],
-            Self::From1_26 => &ROLE_TAGS,
+            Self::From1_26 => &[tags::ROLE_CONTROL_PLANE, tags::ROLE_MASTER],
         }
     }
 
