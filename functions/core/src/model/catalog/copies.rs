@@ -18,7 +18,7 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::lineage::Continuity;
 use crate::model::lineage::last_writes::LastWrites;
-use crate::model::lineage::regions::WantedRegion;
+use crate::model::lineage::regions::{Failover, WantedRegion};
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -38,8 +38,8 @@ pub(crate) struct CopiedHistory {
     pub(super) has_only_blank_volumes: bool,
     /// The local points that are unverified, and of volumes created blank since the oldest copy.
     blank_points: BTreeSet<Slot>,
-    /// The copy that the current volumes continue, and when they were restored.
-    failover: Option<(Slot, Timestamp)>,
+    /// The failover that the current volumes continue.
+    failover: Option<Failover>,
     local_writes: Option<LastWrites>,
 }
 
@@ -144,8 +144,10 @@ impl DataCatalog {
 }
 
 impl CopiedHistory {
-    /// Returns whether the source's etcd has lost its data. The last good copy may then be from
-    /// before a failback, whatever was chosen for another etcd cluster.
+    /// Returns whether the newest copies hold a new etcd that nobody has accepted.
+    ///
+    /// The best copy is then an older one, which may lack this region's writes. So an operator who
+    /// restores `main` from the copies has not thereby chosen them for a wiped `events`.
     pub(crate) fn is_wiped(&self) -> bool {
         self.catalog.live_data == LiveData::Replaced
     }
@@ -157,7 +159,7 @@ impl CopiedHistory {
 
     /// Returns whether the current volumes were restored from these copies after `time`.
     pub(super) fn is_restored_since(&self, time: Timestamp) -> bool {
-        self.is_restored && self.failover.is_some_and(|(_, restored)| restored > time)
+        self.is_restored && self.failover.is_some_and(|it| it.restored_at > time)
     }
 
     /// Returns whether the current volumes were restored from the best copy for this request.
@@ -166,8 +168,7 @@ impl CopiedHistory {
             .catalog
             .recommend(request)
             .and_then(|best| best.entry.point);
-        self.failover
-            .is_some_and(|(restored, _)| Some(restored) == best)
+        self.failover.is_some_and(|it| Some(it.copy) == best)
     }
 
     /// Says when each region's data last changed, in one sentence without a final period.
@@ -252,52 +253,57 @@ impl LocalHistory<'_> {
         copies: &[Snapshot],
         now: Timestamp,
     ) -> Vec<CopiedHistory> {
-        let (id, lineage) = (self.id, &self.catalog.lineage);
-        let live = || live_member_volumes(self.volumes, id).map(|(volume, _)| volume);
         let mut histories = Vec::new();
         for (region, originals) in copies_by_region(copies) {
             let snapshots: ClassifiedSnapshots = originals.into_iter().collect();
             let mut points = group_points(snapshots.trusted.clone());
-            let points = points.remove(id).unwrap_or_default();
+            let points = points.remove(self.id).unwrap_or_default();
             // This region's volumes say nothing about what happened in the source.
-            let mut catalog = DataCatalog::new(id, &points, &snapshots, &[], now);
-            catalog.lineage.add_copy_times(copies);
-            let failover = lineage.branch(None).failover_from(&region);
-            if let Some((restored, time)) = failover
-                && lineage.wanted_region(&region, &catalog.lineage, None) == WantedRegion::This
-            {
-                catalog.lineage.add_failover(restored, time);
-            }
-            let failover = failover.filter(|_| {
-                self.catalog.live_data != LiveData::Replaced
-                    && live().any(|volume| volume.snapshot.is_some())
-            });
-            // The operator has chosen among the copies that existed at the time. Until the nodes start,
-            // a later one is worth another restore if it has more writes or discards the restored ones.
-            let is_restored = failover.is_some_and(|(restored, time)| {
-                let wanted = catalog.lineage.branch(None);
-                let candidates = [wanted.rival(), Some(wanted)].into_iter().flatten();
-                let mut last_writes = candidates.filter_map(|branch| branch.last_writes());
-                let has_later_writes = last_writes.any(|last| {
-                    last.slot != restored && catalog.lineage.is_copied_after(last.slot, time)
-                });
-                let is_discarded_since = catalog.is_discarded(restored, None)
-                    && copies.iter().any(|copy| copy.started > time);
-                live().any(Volume::is_attached) || !(has_later_writes || is_discarded_since)
-            });
+            let mut source = DataCatalog::new(self.id, &points, &snapshots, &[], now);
+            source.lineage.add_copy_times(copies);
+            self.record_failover(&region, &mut source);
+
+            let failover = self.failover_of_live_volumes(&region);
+            // Once a node has the restored volumes, the operator's choice of a copy stands.
+            let is_started = self.live_volumes().any(Volume::is_attached);
+            let is_restored =
+                failover.is_some_and(|it| is_started || !has_better_copy(&source, copies, it));
             let oldest_copy = points.last().map_or(now, RecoveryPoint::started);
             histories.push(CopiedHistory {
                 region,
-                catalog,
+                points,
+                catalog: source,
                 is_restored,
-                has_only_blank_volumes: live().all(|volume| is_blank(volume, oldest_copy)),
+                has_only_blank_volumes: self.live_volumes().all(|it| is_blank(it, oldest_copy)),
                 blank_points: self.unverified_points_of_blank_volumes(oldest_copy),
                 failover,
-                local_writes: lineage.branch(None).last_writes(),
-                points,
+                local_writes: self.catalog.lineage.branch(None).last_writes(),
             });
         }
         histories
+    }
+
+    fn live_volumes(&self) -> impl Iterator<Item = &Volume> {
+        live_member_volumes(self.volumes, self.id).map(|(volume, _)| volume)
+    }
+
+    /// Discards the copies that are later than a failover's, if etcd has moved here for good.
+    fn record_failover(&self, region: &Region, source: &mut DataCatalog) {
+        let lineage = &self.catalog.lineage;
+        if let Some(failover) = lineage.branch(None).failover_from(region)
+            && lineage.wanted_region(region, &source.lineage, None) == WantedRegion::This
+        {
+            source.lineage.add_failover(failover);
+        }
+    }
+
+    /// Returns `None` if the failover's volumes have since been lost or wiped.
+    fn failover_of_live_volumes(&self, region: &Region) -> Option<Failover> {
+        let has_restored_volume = self.live_volumes().any(|volume| volume.snapshot.is_some());
+        if !has_restored_volume || self.catalog.live_data == LiveData::Replaced {
+            return None;
+        }
+        self.catalog.lineage.branch(None).failover_from(region)
     }
 
     fn unverified_points_of_blank_volumes(&self, created_after: Timestamp) -> BTreeSet<Slot> {
@@ -326,4 +332,26 @@ impl LocalHistory<'_> {
             .filter(|slot| unverified.contains(slot))
             .collect()
     }
+}
+
+/// Returns whether a copy that arrived after the failover is worth another restore.
+///
+/// For example, the operator restores the copy of 09:00 at 10:05, and that of 10:00 arrives at
+/// 10:15. It is better if it has more writes, or shows that the source had discarded those of 09:00.
+fn has_better_copy(source: &DataCatalog, copies: &[Snapshot], failover: Failover) -> bool {
+    let Failover { copy, restored_at } = failover;
+    let has_new_copy = copies.iter().any(|it| it.started > restored_at);
+    if has_new_copy && source.is_discarded(copy, None) {
+        return true;
+    }
+    let wanted = source.lineage.branch(None);
+    for branch in wanted.rival().into_iter().chain([wanted]) {
+        if let Some(last) = branch.last_writes()
+            && last.slot != copy
+            && source.lineage.is_copied_after(last.slot, restored_at)
+        {
+            return true;
+        }
+    }
+    false
 }

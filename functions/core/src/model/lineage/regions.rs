@@ -58,6 +58,14 @@ pub(crate) struct RestoredCopy {
     pub(super) position: Option<RaftPosition>,
 }
 
+/// A restore from another region's copy.
+#[derive(Clone, Copy)]
+pub(crate) struct Failover {
+    pub copy: Slot,
+    /// The time of the last restore here, which may be a later one from this region's own points.
+    pub restored_at: Timestamp,
+}
+
 /// Which region has the wanted data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum WantedRegion {
@@ -146,17 +154,17 @@ impl Lineage {
 
     /// Records a failover in the lineage of its copies. Like any restore, it discards the writes
     /// that its point lacks.
-    pub(crate) fn add_failover(&mut self, restored: Slot, time: Timestamp) {
-        let Some(point) = self.points.get(&restored) else {
+    pub(crate) fn add_failover(&mut self, Failover { copy, restored_at }: Failover) {
+        let Some(point) = self.points.get(&copy) else {
             return;
         };
         self.lines.push(Line::new(Origin::Fork {
             parent: point.line,
-            until: restored.time(),
+            until: copy.time(),
             replaced: self.current_line(),
         }));
-        self.moves.retain(|(moved, _)| *moved <= time);
-        self.moves.push((time, self.lines.len() - 1));
+        self.moves.retain(|(moved, _)| *moved <= restored_at);
+        self.moves.push((restored_at, self.lines.len() - 1));
     }
 }
 
@@ -211,11 +219,12 @@ fn source_state(source: &Branch<'_>, local: &Branch<'_>, restored_at: Timestamp)
 }
 
 impl<'a> Branch<'a> {
-    /// Returns the copy that the branch descends from, if it is from `region`, and the time of the
-    /// last restore.
-    pub(crate) fn failover_from(&self, region: &Region) -> Option<(Slot, Timestamp)> {
-        let time = self.last_restore_since_failover(region)?;
-        Some((self.restored_copy()?.slot, time))
+    /// Returns the failover that the branch descends from, if it came from `region`.
+    pub(crate) fn failover_from(&self, region: &Region) -> Option<Failover> {
+        Some(Failover {
+            restored_at: self.last_restore_since_failover(region)?,
+            copy: self.restored_copy()?.slot,
+        })
     }
 
     /// Returns the time of the operator's latest choice between the regions, if etcd came here from

@@ -68,52 +68,75 @@ pub(super) fn find_switches<'a>(
     live: &[&'a Volume],
     quorum: usize,
 ) -> Vec<(Timestamp, Switch<'a>)> {
-    let is_from_manual_restore = |volume: &Volume| {
-        volume.snapshot.is_some() && !records.iter().any(|it| it.is_new_volume(&volume.id))
-    };
     let mut switches = Vec::new();
     for record in records {
         if record.cluster == id.cluster && record.restores(&id.name) {
             switches.extend(recorded_switches(record, id, volumes));
         }
     }
-    // The volumes of manual restores, by the later restore or the undo that retired them.
-    let mut superseded: BTreeMap<&str, Vec<&Volume>> = BTreeMap::new();
-    let mut undone: BTreeMap<Slot, Vec<&Volume>> = BTreeMap::new();
-    let retired = volumes.iter().filter(|volume| volume.is_retired());
-    for volume in retired.filter(|volume| was_retired_from(volume, id)) {
-        let is_manual = is_from_manual_restore(volume);
-        match (volume.role(), volume.retired_at()) {
-            // One that still has the tags of its restore was never in use.
-            (VolumeRole::Withdrawn(None), Some(retired_at)) => {
-                switches.push((retired_at.time(), Switch::Undo(&volume.id)));
-                if is_manual {
-                    undone.entry(retired_at).or_default().push(volume);
-                }
-            }
-            (VolumeRole::Replaced(replaced), _) if is_manual => {
-                if let Some(restore) = replaced.restore {
-                    superseded.entry(restore).or_default().push(volume);
-                }
-            }
-            _ => {}
+    let is_retired = |volume: &&Volume| volume.is_retired() && was_retired_from(volume, id);
+    let retired: Vec<&Volume> = volumes.iter().filter(is_retired).collect();
+    for volume in &retired {
+        if let Some(undone_at) = undone_at(volume) {
+            switches.push((undone_at.time(), Switch::Undo(&volume.id)));
         }
     }
-    // A restore that was undone since may have followed the one that made the live volumes.
-    let is_restored = live.iter().copied().all(is_from_manual_restore);
-    let current = (is_restored && !has_survivor(live, points)).then(|| live.to_vec());
-    let restores = superseded
-        .into_values()
-        .chain(undone.into_values())
-        .chain(current);
-    for restored in restores.filter(|it| it.len() >= quorum) {
-        let created = restored.iter().map(|volume| volume.created).max();
-        let origins = restored.into_iter().map(VolumeOrigin::from).collect();
-        switches.extend(created.map(|time| (time, Switch::Restore(origins))));
+    for restored in manual_restores(&retired, live, points, records) {
+        let last_created = restored.iter().map(|volume| volume.created).max();
+        // Fewer volumes only join the other members.
+        if restored.len() >= quorum
+            && let Some(time) = last_created
+        {
+            let origins = restored.into_iter().map(VolumeOrigin::from).collect();
+            switches.push((time, Switch::Restore(origins)));
+        }
     }
     // Tags record whole seconds, and within one, a restore comes before its undo.
     switches.sort_by_key(|(time, switch)| (time.as_second(), matches!(switch, Switch::Undo(_))));
     switches
+}
+
+/// Returns when an undo took a restored volume out of use. One that still has the tags of its
+/// restore was never in use.
+fn undone_at(volume: &Volume) -> Option<Slot> {
+    match volume.role() {
+        VolumeRole::Withdrawn(None) => volume.retired_at(),
+        _ => None,
+    }
+}
+
+/// Returns the volumes of each restore that has no recovery record.
+///
+/// A finished volume has no tag that names its restore. So volumes belong together if they ended
+/// together: one later restore replaced them, one undo withdrew them, or they are still in use.
+fn manual_restores<'a>(
+    retired: &[&'a Volume],
+    live: &[&'a Volume],
+    points: &[RecoveryPoint],
+    records: &[RecoveryRecord],
+) -> Vec<Vec<&'a Volume>> {
+    let is_manually_restored = |volume: &Volume| {
+        volume.snapshot.is_some() && !records.iter().any(|it| it.is_new_volume(&volume.id))
+    };
+    let mut replaced: BTreeMap<&str, Vec<&Volume>> = BTreeMap::new();
+    let mut undone: BTreeMap<Slot, Vec<&Volume>> = BTreeMap::new();
+    for &volume in retired {
+        if !is_manually_restored(volume) {
+            continue;
+        }
+        if let Some(undone_at) = undone_at(volume) {
+            undone.entry(undone_at).or_default().push(volume);
+        } else if let VolumeRole::Replaced(replacement) = volume.role()
+            && let Some(later_restore) = replacement.restore
+        {
+            replaced.entry(later_restore).or_default().push(volume);
+        }
+    }
+    let mut restores: Vec<_> = replaced.into_values().chain(undone.into_values()).collect();
+    if live.iter().copied().all(is_manually_restored) && !has_survivor(live, points) {
+        restores.push(live.to_vec());
+    }
+    restores
 }
 
 /// Returns whether one of the volumes was backed up before another was created.

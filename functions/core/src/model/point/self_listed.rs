@@ -13,43 +13,47 @@ use crate::model::ec2::ids::VolumeId;
 
 /// Gives such volumes' snapshots the full member list. `points` must be sorted oldest first.
 ///
-/// The list carries over to points that lack some of the volumes, for as long as those count as
-/// [shrunk](RecoveryPoint::shrunk).
+/// For example, the volumes of 10:00 list `a/a`, `b/b` and `c/c`, so each snapshot gets `a,b,c`. If
+/// 11:00 lacks c, it inherits that list and is partial. That lasts for as long as such a point would
+/// count as [shrunk](RecoveryPoint::shrunk).
 pub(super) fn complete_member_lists(points: &mut [RecoveryPoint]) {
-    let mut members: Arc<BTreeSet<Member>> = Arc::default();
     let sole_voters = sole_voter_volumes(points);
+    let mut previous_list: Option<Arc<BTreeSet<Member>>> = None;
     for point in points {
-        let expected: BTreeSet<Member> = point.expected_members().into_iter().cloned().collect();
-        let is_continued = expected == *members || (point.shrunk && expected.is_subset(&members));
-        if !is_continued {
-            let lists_no_peers = point
-                .snapshots
-                .iter()
-                .all(|snapshot| snapshot.members.len() == 1);
-            // A single member that moves to another zone has two volumes for a while.
-            let has_moved = point
-                .snapshots
-                .iter()
-                .any(|snapshot| sole_voters.contains(&snapshot.volume.id));
-            if !lists_no_peers || expected.len() == 1 || has_moved {
-                members = Arc::default();
-                continue;
-            }
-            members = Arc::new(expected);
-        }
+        let listed: BTreeSet<Member> = point.expected_members().into_iter().cloned().collect();
+        let inherited = previous_list.take().filter(|previous| {
+            listed == **previous || (point.shrunk && listed.is_subset(previous))
+        });
+        let full_list = match &inherited {
+            Some(previous) => Arc::clone(previous),
+            None if has_unlisted_peers(point, &sole_voters) => Arc::new(listed),
+            None => continue,
+        };
         for snapshot in &mut point.snapshots {
             if snapshot.members.len() == 1 {
-                snapshot.members = Arc::clone(&members);
+                snapshot.members = Arc::clone(&full_list);
                 point.is_self_listed = true;
             }
         }
         if point.is_self_listed {
-            // A missing volume now makes the point partial instead.
-            point.shrunk &= !is_continued;
-        } else {
-            members = Arc::default();
+            if inherited.is_some() {
+                // A missing volume now makes the point partial instead.
+                point.shrunk = false;
+            }
+            previous_list = Some(full_list);
         }
     }
+}
+
+/// Returns whether the point has several members, of which each lists only itself.
+fn has_unlisted_peers(point: &RecoveryPoint, sole_voters: &BTreeSet<VolumeId>) -> bool {
+    let lists_no_peers = point.snapshots.iter().all(|it| it.members.len() == 1);
+    // A single member that moves to another zone has two volumes for a while.
+    let is_moving = point
+        .snapshots
+        .iter()
+        .any(|it| sole_voters.contains(&it.volume.id));
+    lists_no_peers && point.expected_members().len() > 1 && !is_moving
 }
 
 /// Returns the volumes whose latest verdict shows an etcd with one voter. `points` must be sorted

@@ -20,6 +20,7 @@ use crate::model::inventory::listing::Ec2Listing;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::RestoreSettings;
 use crate::restore::evidence::ClusterEvidence;
 use crate::restore::request::validated::ListRequest;
@@ -50,15 +51,19 @@ pub fn suggest_restore(
     if standby.is_none() && comes_before_restore(statuses.first()?.need, list, &catalog) {
         return None;
     }
-    let wanted = DataRequest::default();
-    let history = match &list.source_region {
-        Some(region) if here.region == Some(region.as_str()) => HistoryChoice::Local,
-        Some(region) => HistoryChoice::Copies(catalog.copies_from(region)?),
-        None => match &standby {
-            Some(standby) if !standby.is_undecided() => HistoryChoice::Copies(&standby.copies),
-            _ => catalog.choose_history(&wanted),
-        },
-    };
+    let history = choose_history(&catalog, standby.as_ref(), list, here)?;
+    if let Some(copies) = history.copies() {
+        // Volumes that were just restored need a backup, not the same copies again.
+        let is_lost = statuses.first().is_some_and(|it| it.need == Need::Restore);
+        if copies.is_restored && !is_lost {
+            return None;
+        }
+        let is_asked_for = standby.is_some() || list.source_region.is_some();
+        if copies.is_deleted() && !is_asked_for && !lives_on_here(&catalog, &points) {
+            return None;
+        }
+    }
+
     let options = Event {
         source_region: list.source_region.as_ref().map(ToString::to_string),
         ..Event::default()
@@ -68,7 +73,7 @@ pub fn suggest_restore(
         etcd_cluster: &id,
         catalog: &catalog,
         copied_from: None,
-        wanted: &wanted,
+        wanted: &DataRequest::default(),
         request: &request,
         zones: &BTreeMap::new(),
         zone_guesser: ZoneGuesser {
@@ -78,21 +83,7 @@ pub fn suggest_restore(
         foreign: settings.foreign,
         now,
     };
-    // Volumes that were just restored need a backup, not the same copies again.
-    let is_lost = statuses
-        .first()
-        .is_some_and(|first| first.need == Need::Restore);
-    if history.copies().is_some_and(|copies| copies.is_restored) && !is_lost {
-        return None;
-    }
-    // After a failback, the cluster that was deleted in the source lives on here.
-    let lives_on = catalog.lineage.branch(None).restored_copy().is_some()
-        && points.first().and_then(accepted_at).is_none();
-    let is_over = list.source_region.is_none() && !lives_on;
     let mut suggestion = match history {
-        HistoryChoice::Copies(copies) if copies.is_deleted() && is_over && standby.is_none() => {
-            return None;
-        }
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise()?,
         HistoryChoice::Both(copies) => {
             return Some(text![
@@ -123,6 +114,34 @@ pub fn suggest_restore(
         is_applied: false,
         parts: &[],
     }))
+}
+
+/// Returns the region whose data to offer: the one that the request names, or the source during a
+/// failover, or else the recommended one.
+fn choose_history<'a>(
+    catalog: &'a DataCatalog,
+    standby: Option<&'a StandbyEtcdCluster>,
+    list: &ListRequest,
+    here: RegionZones<'_>,
+) -> Option<HistoryChoice<'a>> {
+    if let Some(region) = &list.source_region {
+        if here.region == Some(region.as_str()) {
+            return Some(HistoryChoice::Local);
+        }
+        return catalog.copies_from(region).map(HistoryChoice::Copies);
+    }
+    if let Some(standby) = standby
+        && !standby.is_undecided()
+    {
+        return Some(HistoryChoice::Copies(&standby.copies));
+    }
+    Some(catalog.choose_history(&DataRequest::default()))
+}
+
+/// Returns whether the cluster came here by a failover or a failback, and was not deleted here too.
+fn lives_on_here(catalog: &DataCatalog, newest_first: &[RecoveryPoint]) -> bool {
+    let is_deleted = newest_first.first().and_then(accepted_at).is_some();
+    catalog.lineage.branch(None).restored_copy().is_some() && !is_deleted
 }
 
 /// The plan explains what is wrong with the point, and lists the options.

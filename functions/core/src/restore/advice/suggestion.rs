@@ -13,7 +13,7 @@ use super::diagnosis::untagged_volumes;
 use super::offer::{self, Offer, Suggestion};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
-use crate::model::catalog::{DataNeed, HistoryChoice, Recommendation};
+use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::AllowedRisk;
@@ -188,42 +188,77 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
 }
 
 /// Returns the recommendation, unless the plan already follows it or the operator has overruled it.
+///
+/// For example, the plan is for 11:00, which holds a new etcd. This returns 10:00, first to verify
+/// it, and then to plan it. For the plan of 10:00, it returns `None`.
 fn better_data<'a>(
     refusals: &[Refusal],
     situation: &'a Situation<'_>,
     selection: &RestoreSelection<'_>,
 ) -> Option<Recommendation<'a>> {
     situation.diagnosis.as_ref()?;
-    let (request, sources) = (situation.request, &selection.sources);
     let selected = selection.entry(situation.catalog())?;
-    let is_ruled_out = refusals
-        .iter()
-        .any(|refusal| refusal.kind.rules_out_point());
-    if situation.wanted.named.is_some() && !is_ruled_out {
-        let is_overruled = request.allows(AllowedRisk::Corrupt)
-            || request.allows(AllowedRisk::Partial)
-            || (request.allows(AllowedRisk::Rollback) && !sources.covers_all_members());
-        let is_own_set = selection.trusted_slot().is_none() && sources.covers_all_members();
-        if is_overruled || is_own_set || selected.need == DataNeed::Waiting {
-            return None;
-        }
+    if is_operators_choice(selected, refusals, situation, selection) {
+        return None;
     }
     let best = situation.catalog().recommend(&situation.wanted)?;
-    let needs_override =
-        best.entry.need == DataNeed::Override && !request.allows(AllowedRisk::Unordered);
-    let is_planned = std::ptr::eq(best.entry, selected)
-        && best.members.iter().eq(sources.restored_members())
-        && (sources.covers_all_members() || situation.wanted.members.is_some())
-        && !(needs_override && is_refused(refusals, RefusalKind::PositionUnknown));
-    if !is_planned || best.verify.is_some() || best.rival.is_some() {
+    let has_open_question = best.verify.is_some() || best.rival.is_some();
+    let is_selected = std::ptr::eq(best.entry, selected);
+    if has_open_question
+        || !is_selected
+        || !restores_as_recommended(&best, refusals, situation, selection)
+    {
         return Some(best);
     }
-    // This last check comes after the plan's own decisions.
-    let is_decided = resolve_refusals(refusals, situation, selection).is_none();
+    // The plan has the right data. After its own decisions, an earlier point may remain to verify.
+    let earlier = best.earlier?;
+    if resolve_refusals(refusals, situation, selection).is_some() {
+        return None;
+    }
     Some(Recommendation {
-        verify: Some(best.earlier.filter(|_| is_decided)?),
+        verify: Some(earlier),
         ..best
     })
+}
+
+/// Returns whether the operator has named this data, and evidently wants no other.
+fn is_operators_choice(
+    selected: &DataEntry,
+    refusals: &[Refusal],
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> bool {
+    let is_ruled_out = refusals.iter().any(|it| it.kind.rules_out_point());
+    if situation.wanted.named.is_none() || is_ruled_out {
+        return false;
+    }
+    let (request, has_all_members) = (situation.request, selection.sources.covers_all_members());
+    let accepts_flaw = request.allows(AllowedRisk::Corrupt)
+        || request.allows(AllowedRisk::Partial)
+        || (request.allows(AllowedRisk::Rollback) && !has_all_members);
+    let is_hand_picked = has_all_members && selection.trusted_slot().is_none();
+    accepts_flaw || is_hand_picked || selected.need == DataNeed::Waiting
+}
+
+/// Returns whether a plan of the recommended entry also has the members and options that it needs.
+fn restores_as_recommended(
+    best: &Recommendation<'_>,
+    refusals: &[Refusal],
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> bool {
+    let sources = &selection.sources;
+    if !best.members.iter().eq(sources.restored_members()) {
+        return false;
+    }
+    // The event must list the members if it leaves any out.
+    if !sources.covers_all_members() && situation.wanted.members.is_none() {
+        return false;
+    }
+    let lacks_override = best.entry.need == DataNeed::Override
+        && !situation.request.allows(AllowedRisk::Unordered)
+        && is_refused(refusals, RefusalKind::PositionUnknown);
+    !lacks_override
 }
 
 fn offer_better_data(
