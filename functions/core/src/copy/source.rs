@@ -68,11 +68,12 @@ impl SourceEtcdCluster {
         self.usable.first()
     }
 
-    /// Returns the newest point that nothing speaks against. A later one may be an empty etcd.
+    /// Returns the newest recommendable point that nothing casts doubt on. A later one may be an
+    /// empty etcd, or one that `verify` cannot read.
     pub(super) fn recommended(&self) -> Option<&UsablePoint> {
         self.usable.iter().find(|point| {
-            matches!(point.need, DataNeed::Nothing | DataNeed::Verification)
-                && point.continuity.is_wanted()
+            let is_in_doubt = !point.continuity.is_wanted() || point.need == DataNeed::Override;
+            point.is_recommendable() && !is_in_doubt
         })
     }
 

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::{DataCatalog, DataEntry, DataNeed};
 use crate::model::ec2::ids::{Member, SnapshotId};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::usable::Suitability;
 use crate::model::lineage::{Branch, Continuity};
 use crate::model::raft::quorum;
 
@@ -171,6 +172,7 @@ impl DataCatalog {
     }
 }
 
+/// Adjusts an entry's [`Suitability`] to what the operator has named and accepted.
 fn rank(entry: &DataEntry, continuity: Continuity, request: &DataRequest) -> Option<Rank> {
     let is_named = request
         .snapshot
@@ -179,24 +181,24 @@ fn rank(entry: &DataEntry, continuity: Continuity, request: &DataRequest) -> Opt
     if is_named && entry.point.is_none() {
         return Some(Rank::Named);
     }
-    let declines = request.declines_verification;
-    let continues = match continuity {
-        Continuity::Continues | Continuity::Assumed(_) => true,
-        Continuity::Unproven(_) => !declines,
-        Continuity::Replaced | Continuity::Discarded => false,
-    };
-    if !continues || (request.requires_ok && entry.is_degraded) {
+    if request.requires_ok && entry.is_degraded {
         return None;
     }
-    let rank = match entry.need {
-        DataNeed::Verification if declines && entry.follows_damage => Rank::MayNotStart,
-        DataNeed::Nothing | DataNeed::Verification => Rank::Trusted,
-        DataNeed::Override if declines => Rank::Trusted,
-        DataNeed::Override | DataNeed::Repair => Rank::MayNotStart,
-        DataNeed::Consent { .. } => Rank::Untrusted,
-        DataNeed::Waiting | DataNeed::Retagging | DataNeed::Quorum | DataNeed::Corrupt => {
-            return None;
-        }
+    // Only a verdict could show that such a point has the wanted data.
+    if request.declines_verification && matches!(continuity, Continuity::Unproven(_)) {
+        return None;
+    }
+    let may_not_start = if request.declines_verification {
+        entry.need == DataNeed::Verification && entry.follows_damage
+    } else {
+        entry.need == DataNeed::Override
+    };
+    let rank = match Suitability::of(entry.need, continuity) {
+        Suitability::Recommendable if may_not_start => Rank::MayNotStart,
+        Suitability::Recommendable => Rank::Trusted,
+        Suitability::WouldNotStart => Rank::MayNotStart,
+        Suitability::Untrusted => Rank::Untrusted,
+        Suitability::Unsuitable => return None,
     };
     // A last resort may be newer than a point that was chosen, but then failed verification.
     let limit = if rank == Rank::Trusted {

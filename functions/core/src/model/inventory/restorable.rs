@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use crate::model::ec2::slot::Slot;
-use crate::model::lineage::usable::{DataNeed, is_awaited};
-use crate::model::lineage::{Continuity, Lineage, LineageSources};
+use crate::model::lineage::usable::{DataNeed, Suitability, is_awaited};
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::last_good;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -119,24 +119,27 @@ impl RestorablePoints<'_> {
             .collect()
     }
 
-    /// Returns the newest usable points with the wanted data: the verified one, and any unverified
-    /// one that a restore would try first.
+    /// Returns the points that a restore may ask for, with a rival or without it: the newest
+    /// recommendable one that is verified, and a later one that is not.
     fn recommendable(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
-        let branch = lineage.branch(None);
+        let wanted = lineage.branch(None);
         let mut slots = Vec::new();
-        for branch in branch.rival().into_iter().chain([branch]) {
-            let newest_with = |wanted: DataNeed| {
-                let mut points = self.points.iter().zip(needs);
-                let found = points.find(|(point, need)| {
-                    let continuity = branch.continuity(point.slot);
-                    **need == wanted
-                        && !matches!(continuity, Continuity::Discarded | Continuity::Replaced)
-                });
-                found.map(|(point, _)| point.slot)
-            };
-            let verified = newest_with(DataNeed::Nothing);
-            slots.extend(verified);
-            slots.extend(newest_with(DataNeed::Verification).filter(|it| Some(*it) > verified));
+        for branch in wanted.rival().into_iter().chain([wanted]) {
+            let mut found = Vec::new();
+            for (point, &need) in self.points.iter().zip(needs) {
+                let suitability = Suitability::of(need, branch.continuity(point.slot));
+                if suitability != Suitability::Recommendable
+                    || found.contains(&need)
+                    || need == DataNeed::Override
+                {
+                    continue;
+                }
+                slots.push(point.slot);
+                found.push(need);
+                if need == DataNeed::Nothing {
+                    break;
+                }
+            }
         }
         slots
     }

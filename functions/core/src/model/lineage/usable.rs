@@ -42,6 +42,34 @@ pub(crate) enum DataNeed {
     Corrupt,
 }
 
+/// Whether a backup can be recommended, best first. `plan`, pruning and `copy` all start from this.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Suitability {
+    /// It may have the wanted data, and nothing shows that etcd would not start from it.
+    Recommendable,
+    /// A last resort, because the nodes would need a repair.
+    WouldNotStart,
+    /// A last resort, because the operator would have to trust it.
+    Untrusted,
+    Unsuitable,
+}
+
+impl Suitability {
+    pub(crate) fn of(need: DataNeed, continuity: Continuity) -> Self {
+        if !continuity.may_be_wanted() {
+            return Self::Unsuitable;
+        }
+        match need {
+            DataNeed::Nothing | DataNeed::Verification | DataNeed::Override => Self::Recommendable,
+            DataNeed::Repair => Self::WouldNotStart,
+            DataNeed::Consent { .. } => Self::Untrusted,
+            DataNeed::Waiting | DataNeed::Retagging | DataNeed::Quorum | DataNeed::Corrupt => {
+                Self::Unsuitable
+            }
+        }
+    }
+}
+
 /// A point in which a quorum of the members has intact data.
 #[derive(Debug, Clone)]
 pub(crate) struct UsablePoint {
@@ -53,13 +81,8 @@ pub(crate) struct UsablePoint {
 }
 
 impl UsablePoint {
-    /// Returns whether a restore could choose the point, if need be after verifying it.
     pub(crate) fn is_recommendable(&self) -> bool {
-        self.need != DataNeed::Repair
-            && !matches!(
-                self.continuity,
-                Continuity::Replaced | Continuity::Discarded
-            )
+        Suitability::of(self.need, self.continuity) == Suitability::Recommendable
     }
 }
 
