@@ -6,7 +6,9 @@ use super::*;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags;
 use crate::model::fixtures::{MEMBERS, etcd_cluster, main_etcd_cluster, ok_verdict_tag, point};
+use crate::model::inventory::prune::{PruneProtections, plan_prune};
 use crate::model::lineage::Continuity;
+use crate::model::point::retention::RetentionPolicy;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 
@@ -350,6 +352,44 @@ fn member_that_missed_the_backup_after_a_restore_hides_no_later_wipe() {
     ];
     let catalog = catalog(&points, &[], "11-23T12:45");
     assert_eq!(best(&catalog, None), "11-23T11:00 ac");
+}
+
+/// The operator has restored 10:00, and no backup of the new volumes exists yet.
+#[test]
+fn pruning_keeps_the_recommended_point_even_if_verify_cannot_read_it() {
+    let unreadable = |slot| {
+        let verdict = "unsupported at=2026-11-23T12:10:00Z";
+        MEMBERS.into_iter().fold(unverified(slot), |point, member| {
+            point.with_verdict(member, verdict)
+        })
+    };
+    let mut points = ["11-23T09:00", "11-23T10:00", "11-23T11:00", "11-23T12:00"].map(unreadable);
+    let restored = volumes("new", "11-23T12:30", Some(&points[1]));
+    assert_eq!(
+        best(&catalog(&points, &restored, "11-23T13:00"), None),
+        "11-23T10:00 abc"
+    );
+
+    points.reverse();
+    let names = MEMBERS.map(|member| Member::parse(member).unwrap());
+    let members: Vec<_> = names.into_iter().zip(&restored).collect();
+    let protections = PruneProtections {
+        lineage: LineageSources {
+            members: &members,
+            ..LineageSources::new(&restored, &[], &[])
+        },
+        ..PruneProtections::default()
+    };
+    let policy = RetentionPolicy::parse("keep-last=1").unwrap();
+    let plan = plan_prune(
+        &points,
+        Slot::at(time("11-23T13:00")),
+        &policy,
+        usize::MAX,
+        &protections,
+    );
+    let is_deleted = |slot| plan.deletions.iter().any(|it| it.slot.time() == time(slot));
+    assert!(is_deleted("11-23T09:00") && !is_deleted("11-23T10:00"));
 }
 
 /// Returns the history to restore from, given this region's points and the source's copied ones.

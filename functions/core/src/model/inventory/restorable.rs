@@ -120,7 +120,7 @@ impl RestorablePoints<'_> {
     }
 
     /// Returns the points that a restore may ask for, with a rival or without it: the newest
-    /// recommendable one that is verified, and a later one that is not.
+    /// recommendable one that is verified, and later ones that `verify` has not read, or cannot read.
     fn recommendable(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
         let wanted = lineage.branch(None);
         let mut slots = Vec::new();
@@ -128,10 +128,7 @@ impl RestorablePoints<'_> {
             let mut found = Vec::new();
             for (point, &need) in self.points.iter().zip(needs) {
                 let suitability = Suitability::of(need, branch.continuity(point.slot));
-                if suitability != Suitability::Recommendable
-                    || found.contains(&need)
-                    || need == DataNeed::Override
-                {
+                if suitability != Suitability::Recommendable || found.contains(&need) {
                     continue;
                 }
                 slots.push(point.slot);
