@@ -42,7 +42,7 @@ pub(crate) struct DataEntry {
     pub flaw: Option<Text>,
     pub(super) is_degraded: bool,
     pub(super) is_shrunk: bool,
-    /// Whether the point is unverified, and too many of its volumes were corrupt before.
+    /// Whether the point is unverified, and too many of its volumes were damaged before.
     pub(super) follows_damage: bool,
     /// The recovery point that has the same data: this one, or the one that it was copied from.
     pub(super) original: Option<Slot>,

@@ -1,14 +1,12 @@
 //! Turns recovery points into entries.
 
-use std::collections::BTreeSet;
-
 use etcd_backup_contract::point::Verdict;
 use jiff::Timestamp;
 
 use super::entry::{DataEntry, MemberSource};
-use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
 use crate::model::lineage::Lineage;
+use crate::model::point::damage::LastVerdicts;
 use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::known_flaw;
@@ -24,9 +22,10 @@ pub(super) fn entries(
     now: Timestamp,
 ) -> Vec<DataEntry> {
     let divergences = Divergences::find(points, volumes);
-    let after_damage = snapshots_after_damage(points);
+    let mut verdicts = LastVerdicts::default();
     let mut entries = Vec::new();
-    for point in points {
+    for point in points.iter().rev() {
+        verdicts.add(point);
         if is_survivor_point(point) {
             continue;
         }
@@ -54,7 +53,7 @@ pub(super) fn entries(
             is_shrunk: point.shrunk,
             follows_damage: usable
                 .values()
-                .filter(|snapshot| !after_damage.contains(&snapshot.id))
+                .filter(|snapshot| verdicts.damaged_at(snapshot).is_none())
                 .count()
                 < quorum(point.expected_members().len()),
             original: Some(point.slot),
@@ -65,22 +64,6 @@ pub(super) fn entries(
                 .collect(),
         });
     }
+    entries.reverse();
     entries
-}
-
-/// Returns the unverified snapshots whose volume's last verdict was `corrupt`.
-fn snapshots_after_damage(points: &[RecoveryPoint]) -> BTreeSet<&SnapshotId> {
-    let mut damaged_volumes = BTreeSet::new();
-    let mut snapshots = BTreeSet::new();
-    for snapshot in points.iter().rev().flat_map(|point| &point.snapshots) {
-        let volume = &snapshot.volume.id;
-        if snapshot.is_corrupt() {
-            damaged_volumes.insert(volume);
-        } else if !snapshot.needs_verdict() {
-            damaged_volumes.remove(volume);
-        } else if damaged_volumes.contains(volume) {
-            snapshots.insert(&snapshot.id);
-        }
-    }
-    snapshots
 }

@@ -354,6 +354,30 @@ fn member_that_missed_the_backup_after_a_restore_hides_no_later_wipe() {
     assert_eq!(best(&catalog, None), "11-23T11:00 ac");
 }
 
+#[test]
+fn unverified_point_after_damage_to_a_quorum_is_a_last_resort() {
+    let corrupt = |_: &str| "corrupt at=2026-11-23T11:10:00Z".to_owned();
+    let cannot_start = |member: &str| format!("{} starts=no", ok_verdict_tag(member, 200, 200));
+    for verdict in [corrupt, cannot_start] {
+        for (damaged, expected) in [(&["b"][..], "11-23T12:00"), (&["b", "c"], "11-23T10:00")] {
+            let mut last_verified = verified("11-23T11:00", "c1", 200);
+            for member in damaged {
+                last_verified = last_verified.with_verdict(member, &verdict(member));
+            }
+            let points = [
+                verified("11-23T10:00", "c1", 100),
+                last_verified,
+                unverified("11-23T12:00"),
+            ];
+            let catalog = catalog(&points, &[], "11-23T12:30");
+            let best = catalog
+                .recommend(&DataRequest::without_verification())
+                .unwrap();
+            assert_eq!(best.entry.time, time(expected), "{}", verdict("b"));
+        }
+    }
+}
+
 /// The operator has restored 10:00, and no backup of the new volumes exists yet.
 #[test]
 fn pruning_keeps_the_recommended_point_even_if_verify_cannot_read_it() {

@@ -3,6 +3,7 @@
 
 pub(crate) mod advice;
 pub mod by_time;
+pub(crate) mod damage;
 pub mod deletion;
 pub(crate) mod divergence;
 pub mod failed_backup;

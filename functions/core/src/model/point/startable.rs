@@ -4,7 +4,6 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::text;
 
 use super::recovery_point::{PointState, RecoveryPoint};
-use crate::model::ec2::slot::Slot;
 use crate::model::raft::startup::StartupAssessment;
 
 /// Returns the reason, if any, why the point's members cannot start in a known order.
@@ -49,21 +48,4 @@ pub(crate) fn needs_only_verification(point: &RecoveryPoint) -> bool {
         StartupAssessment::Inconsistent(_) | StartupAssessment::NoMajority(_) => false,
     };
     point.is_valid() && lacks_verdicts
-}
-
-/// If `point` is unverified, finds the latest verified point with the same source volumes. Returns
-/// that verified point's slot if etcd would be unable to start from it.
-pub(crate) fn last_verified_if_unusable(
-    point: &RecoveryPoint,
-    newest_first: &[RecoveryPoint],
-) -> Option<Slot> {
-    if !point.lacks_verdict() {
-        return None;
-    }
-    let last_read = newest_first
-        .iter()
-        .filter(|other| !other.lacks_verdict())
-        .find(|other| other.source_volumes() == point.source_volumes())?;
-    let is_damaged = last_read.is_corrupt() || startup_blocker(last_read).is_some();
-    (is_damaged && !last_read.has_outdated_verdict()).then_some(last_read.slot)
 }

@@ -9,10 +9,9 @@ use crate::model::ec2::slot::SlotInterval;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::lineage::Continuity;
 use crate::model::point::advice::{back_up_and_verify, unsupported_point_advice};
+use crate::model::point::damage::LastVerdicts;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
-use crate::model::point::startable::{
-    last_verified_if_unusable, needs_only_verification, startup_blocker,
-};
+use crate::model::point::startable::{needs_only_verification, startup_blocker};
 
 /// The number of backup intervals allowed for a new etcd cluster's first recovery point.
 const FIRST_POINT_GRACE_INTERVALS: i32 = 3;
@@ -61,7 +60,7 @@ fn restore_blocker(point: &RecoveryPoint, state: &EtcdClusterState<'_>) -> Optio
         if state.health.member_list.is_restored_since(point) {
             return None;
         }
-        let verified = last_verified_if_unusable(point, state.own_points())?;
+        let verified = LastVerdicts::among(state.own_points()).unusable_at(point)?;
         return Some(text![
             "it has not been verified, and the same volumes were unusable at {verified}"
         ]);

@@ -10,8 +10,9 @@ use jiff::Timestamp;
 
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
+use crate::model::point::damage::LastVerdicts;
 use crate::model::point::recovery_point::RecoveryPoint;
-use crate::model::point::startable::{last_verified_if_unusable, startup_blocker};
+use crate::model::point::startable::startup_blocker;
 use crate::model::point::survivor::is_survivor_point;
 use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::verdict::Verdict;
@@ -136,5 +137,5 @@ fn find_damaged_predecessor(point: &RecoveryPoint, points: &RecoveryPoints<'_>) 
     }
     let all = points.newest_first;
     let earlier = &all[all.partition_point(|other| other.slot >= point.slot)..];
-    last_verified_if_unusable(point, earlier)
+    LastVerdicts::among(earlier).unusable_at(point)
 }
