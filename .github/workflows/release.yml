@@ -84,6 +84,8 @@ jobs:
           name: dist
           path: dist
       - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
+        # A private repository can have attestations only with Enterprise Cloud, whose events name the enterprise.
+        if: ${{ !github.event.repository.private || github.event.enterprise }}
         with:
           subject-path: dist/*
       - run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file dist/notes.md dist/*
