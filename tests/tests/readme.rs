@@ -192,15 +192,16 @@ fn runbook_commands() -> Vec<Vec<&'static str>> {
 async fn runbook_commands_restore_lost_cluster_in_stages() {
     let account = LocalAws::account();
     let mut cluster = KopsCluster::builder("k8s.example.com")
-        .etcd(["main"])
         .create(&account)
         .await;
-    cluster
-        .past_point("main", "2026-11-23T02:00:00Z")
-        .with_staged_start()
-        .await;
-    for member in ["a", "b", "c"] {
-        cluster.destroy_volume("main", member).await;
+    for etcd in ["main", "events"] {
+        cluster
+            .past_point(etcd, "2026-11-23T02:00:00Z")
+            .with_staged_start()
+            .await;
+        for member in ["a", "b", "c"] {
+            cluster.destroy_volume(etcd, member).await;
+        }
     }
     let plan = TestFunction::plan().account(&account).start().await;
     let restore = TestFunction::named("restore")
@@ -215,11 +216,11 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
         match command[..] {
             [name @ ("plan" | "restore"), event, ref to @ ..] => {
                 if event == "then.json" {
-                    let members = files["applied.json"]["members"].as_array().unwrap().iter();
-                    let first = members.filter(|member| member["stage"] == 1);
-                    let first: Vec<&str> = first
-                        .map(|member| member["new_volume"].as_str().unwrap())
-                        .collect();
+                    let volumes = account.volumes().await;
+                    let first = volumes
+                        .iter()
+                        .filter(|volume| volume.tags.contains_key("KubernetesCluster"));
+                    let first: Vec<&str> = first.map(|volume| volume.id.as_str()).collect();
                     account.attach_backdated(&first, 90).await;
                 }
                 let function = if name == "plan" { &plan } else { &restore };
@@ -236,17 +237,15 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
             _ => panic!("{command:?}"),
         }
     }
-    // Skip instance root volumes, which were not created from a snapshot.
-    for volume in account
-        .volumes()
-        .await
-        .into_iter()
-        .filter(|volume| volume.snapshot.is_some())
-    {
-        assert!(
-            volume.tags.contains_key("k8s.io/etcd/main"),
-            "the volume should have a member tag: {volume:?}"
-        );
+    let mut restored = account.volumes().await;
+    restored.retain(|volume| {
+        volume
+            .tags
+            .keys()
+            .any(|key| key.starts_with("k8s.io/etcd/"))
+    });
+    assert_eq!(restored.len(), 6);
+    for volume in restored {
         if volume.instance.is_some() {
             account.detach(&volume.id).await;
         }

@@ -7,10 +7,10 @@ const browser = await launch()
 try {
   for (const theme of ['light', 'dark']) {
     const page = await open(browser, url, { theme, width: 960 })
-    await picture(page, `${folder}/all-${theme}.png`, 400)
-    await page.locator('#widget button', { hasText: /^events$/ }).click()
+    await picture(page, `${folder}/all-${theme}.png`, 600)
+    await page.locator('#widget button', { hasText: /^Plan a manual restore$/ }).first().click()
     await settled(page)
-    await picture(page, `${folder}/etcd-cluster-${theme}.png`, 460)
+    await picture(page, `${folder}/checklist-${theme}.png`, 1400)
   }
 } finally {
   await browser.close()

@@ -43,7 +43,8 @@ class RealEtcdTestCase(EmulatorTestCase):
 
     def restore_latest_point(self, point: str) -> None:
         self.assertEqual(max(self.listed_points()), point)
-        event = console_event("Restore the latest recovery point")
+        # This cluster has no `events`.
+        event = console_event("Restore the latest recovery point") | {"etcd_cluster": "main"}
         plan = self.stack.send("plan", event)
         if named_event(plan["summary"]) == ("verify", "verify"):
             # The oldest point was never verified, and only it can show that etcd was not wiped since.

@@ -19,6 +19,7 @@ COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
 COMMIT_0_9 = "1c361718ad58d04a11ad86f56ea0eb85f0fe902e"
 COMMIT_0_10 = "07e762577274ab7c1bdf474e90b1e5dfe7fb8fed"
 COMMIT_0_11 = "5cd4911b61511d9f42bde4f81e15f54c84bfff7f"
+COMMIT_0_12 = "84fc3e2053e96246cd6d3f3b1b69b6114c62f26c"
 SOURCE_REGION = "eu-west-1"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
@@ -91,6 +92,9 @@ class Upgrade(RealEtcdTestCase):
 
     def test_update_from_0_11_adds_no_alarm_and_restores_an_old_point(self) -> None:
         self.update_and_restore_an_old_point(COMMIT_0_11)
+
+    def test_update_from_0_12_adds_no_alarm_and_restores_an_old_point(self) -> None:
+        self.update_and_restore_an_old_point(COMMIT_0_12)
 
     def test_update_of_a_0_11_standby_keeps_copying_and_restores_an_old_copy(self) -> None:
         clone = Clone(self, commit=COMMIT_0_11, binary=os.environ.get("RELEASED_PROGRAM"))

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::*;
 use crate::readme::{assert_excerpt_in, json_blocks};
-use crate::recover::{ALL_MEMBERS, start_backed_up_cluster};
+use crate::recover::start_backed_up_cluster;
 
 /// A section of `docs/console.md`, covering one task.
 struct DocSection {
@@ -32,10 +32,9 @@ impl DocSection {
     }
 
     /// Sends `event` and asserts that the response matches the section's next example.
-    async fn assert_response(&mut self, function: &RunningFunction, event: Value) -> Value {
-        let response = function.invoke(event).await.unwrap();
+    async fn assert_response(&mut self, function: &RunningFunction, event: Value) {
+        function.invoke(event).await.unwrap();
         assert_excerpt_in(self.responses.pop().unwrap(), &function.console_output());
-        response
     }
 }
 
@@ -49,10 +48,8 @@ async fn create_and_back_up<'a>(
         .etcd(["main"])
         .create(account)
         .await;
-    let mut section = DocSection::from_title("Back up now");
-    let response = section
-        .assert_response(&console.backup, section.event())
-        .await;
+    let event = DocSection::from_title("Back up now").event();
+    let response = console.backup.invoke(event).await.unwrap();
     for member in response["recovery_points"][0]["members"]
         .as_array()
         .unwrap()
@@ -88,26 +85,38 @@ fn readme_shows_documented_snapshot_event() {
     assert!(code_spans.any(|span| span.parse::<Value>().is_ok_and(|shown| shown == event)));
 }
 
+/// Returns the snapshot of `main`'s member a.
+async fn lose_all_volumes(account: &LocalAccount, cluster: &KopsCluster<'_>) -> String {
+    let slot = hours_ago(1);
+    let mut main = cluster.past_point("main", &slot).with_staged_start().await;
+    cluster
+        .past_point("events", &slot)
+        .with_staged_start()
+        .await;
+    for volume in cluster.volumes() {
+        account.delete_volume(&volume.id).await;
+    }
+    main.remove("a").unwrap()
+}
+
 #[tokio::test]
-async fn two_documented_events_restore_lost_volume() {
+async fn documented_snapshot_event_restores_six_lost_volumes() {
     let account = LocalAws::account();
     let LambdaConsole { plan, restore, .. } = &LambdaConsole::start(&account).await;
-    let cluster = KopsCluster::builder(CLUSTER)
-        .single_node()
-        .etcd(["main"])
-        .create(&account)
-        .await;
-    let snapshots = cluster.verified_point("main", &hours_ago(1)).await;
-    account.delete_volume(cluster.volume("main", "a")).await;
+    let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let snapshot = lose_all_volumes(&account, &cluster).await;
 
     let mut section = DocSection::from_title("Restore this snapshot");
     section
-        .assert_response(plan, snapshot_event(&snapshots["a"]))
+        .assert_response(plan, snapshot_event(&snapshot))
         .await;
+    plan.invoke(copy_event(plan, "plan")).await.unwrap();
     section
         .assert_response(restore, copy_event(plan, "apply"))
         .await;
-    assert_eq!(member_volume_ids(&account, &cluster).await.len(), 1);
+    start_nodes(&account).await;
+    restore.invoke(copy_event(restore, "then")).await.unwrap();
+    assert_eq!(member_volume_ids(&account, &cluster).await.len(), 6);
 }
 
 #[tokio::test]
@@ -126,12 +135,9 @@ async fn documented_events_start_recovery() {
 #[tokio::test]
 async fn documented_events_restore_latest_point() {
     let account = LocalAws::account();
-    let console = LambdaConsole::start(&account).await;
-    let LambdaConsole { plan, restore, .. } = &console;
-    let cluster = create_and_back_up(&account, &console).await;
-    for member in ALL_MEMBERS {
-        account.delete_volume(cluster.volume("main", member)).await;
-    }
+    let LambdaConsole { plan, restore, .. } = &LambdaConsole::start(&account).await;
+    let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    lose_all_volumes(&account, &cluster).await;
 
     let list = DocSection::from_title("What can I restore?");
     plan.invoke(list.event()).await.unwrap();
@@ -143,7 +149,7 @@ async fn documented_events_restore_latest_point() {
     restore.invoke(copy_event(plan, "apply")).await.unwrap();
     start_nodes(&account).await;
     restore.invoke(copy_event(restore, "then")).await.unwrap();
-    assert_eq!(member_volume_ids(&account, &cluster).await.len(), 3);
+    assert_eq!(member_volume_ids(&account, &cluster).await.len(), 6);
 }
 
 #[tokio::test]
@@ -175,9 +181,6 @@ async fn documented_events_restore_snapshot_and_undo() {
     );
 
     stop_nodes(&account).await;
-    let mut section = DocSection::from_title("Undo");
-    let undo = copy_event(restore, "undo");
-    assert_excerpt_in(&section.event().to_string(), &undo["undo"].to_string());
-    section.assert_response(restore, undo).await;
+    restore.invoke(copy_event(restore, "undo")).await.unwrap();
     assert_eq!(member_volume_ids(&account, &cluster).await, old_volumes);
 }

@@ -84,14 +84,24 @@ async fn cluster_with_lost_members<'a>(
 /// Attaches the members' volumes to new nodes, backdated by more than a minute.
 async fn start_nodes(account: &LocalAccount) {
     let mut volumes = account.volumes().await;
-    volumes.retain(|volume| volume.tags.contains_key("k8s.io/etcd/main"));
+    volumes.retain(|volume| {
+        volume
+            .tags
+            .keys()
+            .any(|key| key.starts_with("k8s.io/etcd/"))
+    });
     let ids: Vec<&str> = volumes.iter().map(|volume| volume.id.as_str()).collect();
     account.attach_backdated(&ids, 90).await;
 }
 
 async fn stop_nodes(account: &LocalAccount) {
     for volume in account.volumes().await {
-        if volume.tags.contains_key("k8s.io/etcd/main") && volume.instance.is_some() {
+        if volume
+            .tags
+            .keys()
+            .any(|key| key.starts_with("k8s.io/etcd/"))
+            && volume.instance.is_some()
+        {
             account.detach(&volume.id).await;
         }
     }

@@ -50,7 +50,7 @@ async fn list_event_lists_recovery_points() {
 }
 
 #[tokio::test]
-async fn lost_cluster_events_restore_all_volumes() {
+async fn lost_cluster_event_restores_all_volumes() {
     let account = LocalAws::account();
     let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     for etcd in ["main", "events"] {
@@ -59,9 +59,8 @@ async fn lost_cluster_events_restore_all_volumes() {
             cluster.destroy_volume(etcd, member).await;
         }
     }
-    for event in [event!("plan/plan-lost"), event!("plan/plan-lost-events")] {
-        assert!(is_accepted(&apply_runbook_event(&account, event).await));
-    }
+    let event = event!("plan/plan-lost");
+    assert!(is_accepted(&apply_runbook_event(&account, event).await));
     assert_eq!(account.volumes().await.len(), 6);
 }
 

@@ -24,8 +24,8 @@ event! {
         /// Selects the latest recovery point with no data from after this time, such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
         at: String,
-        /// The `at` of the plan that is suggested for the next etcd cluster. Suggested events set
-        /// it when a point replaces `at`. It affects only the advice for this restore.
+        /// Only suggested events set this. It remembers your `at` for the other etcd clusters'
+        /// plans, and selects nothing.
         next_at: String = Described("`at`"),
         /// Restricts `latest` to recovery points with an `ok` verdict.
         verified: bool = Switch(false),

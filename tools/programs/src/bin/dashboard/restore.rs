@@ -24,9 +24,8 @@ const NODE_UPTIME_SECS: i64 = 90;
 
 /// Sets up the fixture and returns the dashboard's URL.
 ///
-/// With `long_history`, there is one healthy cluster, a year of retained recovery points, and
-/// `Recover=on`, and only `main` is lost. Otherwise there are enough clusters for the dashboard to
-/// show a search field.
+/// With `long_history`, there is one healthy cluster, and a year of retained recovery points.
+/// Otherwise there are enough clusters for the dashboard to show a search field.
 pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> DashboardResult<String> {
     let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     let mut healthy = Vec::new();
@@ -54,18 +53,11 @@ pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> Dashboar
     }
     for member in MEMBERS {
         cluster.destroy_volume("main", member).await;
-        if !long_history {
-            cluster.destroy_volume("events", member).await;
-        }
+        cluster.destroy_volume("events", member).await;
     }
     drop((cluster, healthy));
-    let console = if long_history {
-        TestFunction::console_with_recover()
-    } else {
-        TestFunction::named("console")
-    };
     let functions = [
-        ("console", console),
+        ("console", TestFunction::named("console")),
         ("plan", TestFunction::plan()),
         ("restore", TestFunction::named("restore")),
         ("verify", TestFunction::named("verify")),
