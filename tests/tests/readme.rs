@@ -188,6 +188,13 @@ fn runbook_commands() -> Vec<Vec<&'static str>> {
         .collect()
 }
 
+fn has_etcd_tag(volume: &scenarios::resources::SimulatedVolume) -> bool {
+    volume
+        .tags
+        .keys()
+        .any(|key| key.starts_with("k8s.io/etcd/"))
+}
+
 #[tokio::test]
 async fn runbook_commands_restore_lost_cluster_in_stages() {
     let account = LocalAws::account();
@@ -217,9 +224,7 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
             [name @ ("plan" | "restore"), event, ref to @ ..] => {
                 if event == "then.json" {
                     let volumes = account.volumes().await;
-                    let first = volumes
-                        .iter()
-                        .filter(|volume| volume.tags.contains_key("KubernetesCluster"));
+                    let first = volumes.iter().filter(|volume| has_etcd_tag(volume));
                     let first: Vec<&str> = first.map(|volume| volume.id.as_str()).collect();
                     account.attach_backdated(&first, 90).await;
                 }
@@ -238,12 +243,7 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
         }
     }
     let mut restored = account.volumes().await;
-    restored.retain(|volume| {
-        volume
-            .tags
-            .keys()
-            .any(|key| key.starts_with("k8s.io/etcd/"))
-    });
+    restored.retain(has_etcd_tag);
     assert_eq!(restored.len(), 6);
     for volume in restored {
         if volume.instance.is_some() {

@@ -32,9 +32,10 @@ impl DocSection {
     }
 
     /// Sends `event` and asserts that the response matches the section's next example.
-    async fn assert_response(&mut self, function: &RunningFunction, event: Value) {
-        function.invoke(event).await.unwrap();
+    async fn assert_response(&mut self, function: &RunningFunction, event: Value) -> Value {
+        let response = function.invoke(event).await.unwrap();
         assert_excerpt_in(self.responses.pop().unwrap(), &function.console_output());
+        response
     }
 }
 
@@ -110,12 +111,12 @@ async fn documented_snapshot_event_restores_six_lost_volumes() {
     section
         .assert_response(plan, snapshot_event(&snapshot))
         .await;
-    plan.invoke(copy_event(plan, "plan")).await.unwrap();
-    section
-        .assert_response(restore, copy_event(plan, "apply"))
+    let planned = plan.invoke(copy_event(plan, "plan")).await.unwrap();
+    let applied = section
+        .assert_response(restore, planned["apply"].clone())
         .await;
     start_nodes(&account).await;
-    restore.invoke(copy_event(restore, "then")).await.unwrap();
+    restore.invoke(applied["then"].clone()).await.unwrap();
     assert_eq!(member_volume_ids(&account, &cluster).await.len(), 6);
 }
 
@@ -146,9 +147,9 @@ async fn documented_events_restore_latest_point() {
     let latest = DocSection::from_title("Restore the latest recovery point");
     let planned = plan.invoke(latest.event()).await.unwrap();
     assert_eq!(planned["members"], from_list["members"]);
-    restore.invoke(copy_event(plan, "apply")).await.unwrap();
+    let applied = restore.invoke(planned["apply"].clone()).await.unwrap();
     start_nodes(&account).await;
-    restore.invoke(copy_event(restore, "then")).await.unwrap();
+    restore.invoke(applied["then"].clone()).await.unwrap();
     assert_eq!(member_volume_ids(&account, &cluster).await.len(), 6);
 }
 
