@@ -11,7 +11,6 @@ use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::known_flaw;
 use crate::model::point::survivor::is_survivor_point;
-use crate::model::raft::quorum;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Returns the entries for the points, newest first.
@@ -51,11 +50,7 @@ pub(super) fn entries(
                 .values()
                 .any(|snapshot| snapshot.verdict() == Some(Verdict::Degraded)),
             is_shrunk: point.shrunk,
-            follows_damage: usable
-                .values()
-                .filter(|snapshot| verdicts.damaged_at(snapshot).is_none())
-                .count()
-                < quorum(point.expected_members().len()),
+            follows_damage: verdicts.damages_quorum(point, usable.values().copied()),
             original: Some(point.slot),
             follows_blank_volumes: false,
             members: usable

@@ -354,10 +354,13 @@ fn member_that_missed_the_backup_after_a_restore_hides_no_later_wipe() {
     assert_eq!(best(&catalog, None), "11-23T11:00 ac");
 }
 
+fn cannot_start(member: &str) -> String {
+    format!("{} starts=no", ok_verdict_tag(member, 200, 200))
+}
+
 #[test]
 fn unverified_point_after_damage_to_a_quorum_is_a_last_resort() {
     let corrupt = |_: &str| "corrupt at=2026-11-23T11:10:00Z".to_owned();
-    let cannot_start = |member: &str| format!("{} starts=no", ok_verdict_tag(member, 200, 200));
     for verdict in [corrupt, cannot_start] {
         for (damaged, expected) in [(&["b"][..], "11-23T12:00"), (&["b", "c"], "11-23T10:00")] {
             let mut last_verified = verified("11-23T11:00", "c1", 200);
@@ -378,42 +381,55 @@ fn unverified_point_after_damage_to_a_quorum_is_a_last_resort() {
     }
 }
 
-/// The operator has restored 10:00, and no backup of the new volumes exists yet.
+/// The operator has restored 11:00, and no backup of the new volumes exists yet.
 #[test]
-fn pruning_keeps_the_recommended_point_even_if_verify_cannot_read_it() {
-    let unreadable = |slot| {
-        let verdict = "unsupported at=2026-11-23T12:10:00Z";
-        MEMBERS.into_iter().fold(unverified(slot), |point, member| {
-            point.with_verdict(member, verdict)
-        })
-    };
-    let mut points = ["11-23T09:00", "11-23T10:00", "11-23T11:00", "11-23T12:00"].map(unreadable);
-    let restored = volumes("new", "11-23T12:30", Some(&points[1]));
-    assert_eq!(
-        best(&catalog(&points, &restored, "11-23T13:00"), None),
-        "11-23T10:00 abc"
-    );
+fn pruning_keeps_the_recommended_point_whatever_its_drawback() {
+    // The verdicts of 08:00 to 11:00, and the point that a plan without verification recommends.
+    for (verdicts, expected) in [
+        (["unsupported"; 4], "11-23T11:00"),
+        (["starts=no"; 4], "11-23T11:00"),
+        (["none", "none", "starts=no", "none"], "11-23T09:00"),
+    ] {
+        let mut points = Vec::new();
+        for (hour, verdict) in (8..).zip(verdicts.into_iter().chain(["none"; 2])) {
+            let mut point = unverified(&format!("11-23T{hour:02}:00"));
+            for member in MEMBERS {
+                point = match verdict {
+                    "unsupported" => {
+                        point.with_verdict(member, "unsupported at=2026-11-23T12:10:00Z")
+                    }
+                    "starts=no" => point.with_verdict(member, &cannot_start(member)),
+                    _ => point,
+                };
+            }
+            points.push(point);
+        }
+        let restored = volumes("new", "11-23T13:30", Some(&points[3]));
+        let catalog = catalog(&points, &restored, "11-23T14:00");
+        let best = catalog.recommend(&DataRequest::without_verification());
+        assert_eq!(best.unwrap().entry.time, time(expected));
 
-    points.reverse();
-    let names = MEMBERS.map(|member| Member::parse(member).unwrap());
-    let members: Vec<_> = names.into_iter().zip(&restored).collect();
-    let protections = PruneProtections {
-        lineage: LineageSources {
-            members: &members,
-            ..LineageSources::new(&restored, &[], &[])
-        },
-        ..PruneProtections::default()
-    };
-    let policy = RetentionPolicy::parse("keep-last=1").unwrap();
-    let plan = plan_prune(
-        &points,
-        Slot::at(time("11-23T13:00")),
-        &policy,
-        usize::MAX,
-        &protections,
-    );
-    let is_deleted = |slot| plan.deletions.iter().any(|it| it.slot.time() == time(slot));
-    assert!(is_deleted("11-23T09:00") && !is_deleted("11-23T10:00"));
+        points.reverse();
+        let names = MEMBERS.map(|member| Member::parse(member).unwrap());
+        let members: Vec<_> = names.into_iter().zip(&restored).collect();
+        let protections = PruneProtections {
+            lineage: LineageSources {
+                members: &members,
+                ..LineageSources::new(&restored, &[], &[])
+            },
+            ..PruneProtections::default()
+        };
+        let (slot, policy) = (
+            Slot::at(time("11-23T14:00")),
+            RetentionPolicy::parse("keep-last=1").unwrap(),
+        );
+        let plan = plan_prune(&points, slot, &policy, usize::MAX, &protections);
+        let is_deleted = |slot| plan.deletions.iter().any(|it| it.slot.time() == time(slot));
+        assert!(
+            is_deleted("11-23T12:00") && !is_deleted(expected),
+            "{verdicts:?}"
+        );
+    }
 }
 
 /// Returns the history to restore from, given this region's points and the source's copied ones.

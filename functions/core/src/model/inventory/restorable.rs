@@ -7,7 +7,8 @@ use jiff::Timestamp;
 
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::usable::{DataNeed, Suitability, is_awaited};
-use crate::model::lineage::{Lineage, LineageSources};
+use crate::model::lineage::{Continuity, Lineage, LineageSources};
+use crate::model::point::damage::LastVerdicts;
 use crate::model::point::divergence::Divergences;
 use crate::model::point::last_good;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -30,14 +31,17 @@ impl RestorablePoints<'_> {
     ) {
         let points = self.points;
         let lineage = Lineage::trace(points, self.sources);
-        let needs: Vec<DataNeed> = points
-            .iter()
-            .map(|point| {
-                lineage
-                    .usable_snapshots(point, self.divergences, self.now)
-                    .0
-            })
-            .collect();
+        let (mut needs, mut after_damage) = (Vec::new(), BTreeSet::new());
+        let mut verdicts = LastVerdicts::default();
+        for point in points.iter().rev() {
+            let (need, usable) = lineage.usable_snapshots(point, self.divergences, self.now);
+            needs.push(need);
+            verdicts.add(point);
+            if verdicts.damages_quorum(point, usable.into_values()) {
+                after_damage.insert(point.slot);
+            }
+        }
+        needs.reverse();
 
         let mut may_be_last_good = last_good::candidates(points);
         may_be_last_good.extend(last_good::inspected_before_damage(points));
@@ -68,7 +72,7 @@ impl RestorablePoints<'_> {
             };
             kept.entry(slot).or_default().insert(reason);
         }
-        for slot in self.recommendable(&lineage, &needs) {
+        for slot in self.restore_candidates(&lineage, &needs, &after_damage) {
             let reasons = kept.entry(slot).or_default();
             if reasons.is_empty() {
                 reasons.insert(KeepReason::MayBeLastGood);
@@ -98,10 +102,9 @@ impl RestorablePoints<'_> {
             if is_awaited(point, self.now) || point.selected_snapshots().len() < quorum(members) {
                 continue;
             }
-            let is_usable = matches!(
-                need,
-                DataNeed::Nothing | DataNeed::Verification | DataNeed::Override
-            );
+            // The policy also keeps discarded data, so the point's continuity does not matter.
+            let is_usable =
+                Suitability::of(*need, Continuity::Continues) == Suitability::Recommendable;
             has_flawed_quorum |= !is_usable || !point.is_valid();
             with_quorum.push(point);
             usable.extend(is_usable.then_some(point));
@@ -119,20 +122,26 @@ impl RestorablePoints<'_> {
             .collect()
     }
 
-    /// Returns the points that a restore may ask for, with a rival or without it: the newest
-    /// recommendable one that is verified, and later ones that `verify` has not read, or cannot read.
-    fn recommendable(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
+    /// Returns every point that a plan could recommend, with a rival or without it. That is the newest
+    /// one that needs nothing, and the newest later one with each kind of drawback.
+    fn restore_candidates(
+        &self,
+        lineage: &Lineage,
+        needs: &[DataNeed],
+        after_damage: &BTreeSet<Slot>,
+    ) -> Vec<Slot> {
         let wanted = lineage.branch(None);
         let mut slots = Vec::new();
         for branch in wanted.rival().into_iter().chain([wanted]) {
-            let mut found = Vec::new();
+            let mut drawbacks = Vec::new();
             for (point, &need) in self.points.iter().zip(needs) {
                 let suitability = Suitability::of(need, branch.continuity(point.slot));
-                if suitability != Suitability::Recommendable || found.contains(&need) {
+                let drawback = (need, after_damage.contains(&point.slot));
+                if suitability == Suitability::Unsuitable || drawbacks.contains(&drawback) {
                     continue;
                 }
                 slots.push(point.slot);
-                found.push(need);
+                drawbacks.push(drawback);
                 if need == DataNeed::Nothing {
                     break;
                 }

@@ -7,6 +7,7 @@ use super::recovery_point::RecoveryPoint;
 use super::startable::startup_blocker;
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::slot::Slot;
+use crate::model::raft::quorum;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Each volume's last verified snapshot, with its point.
@@ -35,10 +36,20 @@ impl<'a> LastVerdicts<'a> {
 
     /// If the snapshot is unverified, and its member could not start from the volume's last verified
     /// one, returns the slot of that one.
-    pub(crate) fn damaged_at(&self, snapshot: &ManagedSnapshot) -> Option<Slot> {
+    fn damaged_at(&self, snapshot: &ManagedSnapshot) -> Option<Slot> {
         let (_, last) = self.0.get(&snapshot.volume.id)?;
         let is_damaged = last.is_corrupt() || last.position().is_some_and(|it| !it.can_start);
         (is_damaged && snapshot.needs_verdict()).then_some(last.slot)
+    }
+
+    /// Returns whether too few of the point's `usable` snapshots are free of such damage for a quorum.
+    pub(crate) fn damages_quorum<'s>(
+        &self,
+        point: &RecoveryPoint,
+        usable: impl Iterator<Item = &'s ManagedSnapshot>,
+    ) -> bool {
+        let undamaged = usable.filter(|snapshot| self.damaged_at(snapshot).is_none());
+        undamaged.count() < quorum(point.expected_members().len())
     }
 
     /// Like [`Self::damaged_at`], for a restore of the whole point. That needs every member, and also

@@ -62,7 +62,8 @@ fn restore_blocker(point: &RecoveryPoint, state: &EtcdClusterState<'_>) -> Optio
         }
         let verified = LastVerdicts::among(state.own_points()).unusable_at(point)?;
         return Some(text![
-            "it has not been verified, and the same volumes were unusable at {verified}"
+            "it has not been verified, and the last verified backup of its volumes, from \
+             {verified}, is unusable"
         ]);
     }
     match point.unusable_reason() {

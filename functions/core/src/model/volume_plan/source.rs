@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::join;
+use etcd_backup_contract::humanize;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
@@ -168,11 +169,11 @@ impl<'a> RestoreSources<'a> {
                 continue;
             }
             let message = format!(
-                "when {} was taken, its volume listed only members {}, but etcd had members {}. \
+                "when {} was taken, its volume listed only {}, but etcd had members {}. \
                  The new volume will list all of them. If the snapshots were not taken at the \
                  same time, choose different ones",
                 source.snapshot.id,
-                join(&source.membership.members),
+                humanize::members(&source.membership.members),
                 join(&self.expected)
             );
             warnings.push(

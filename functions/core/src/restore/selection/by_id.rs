@@ -129,7 +129,9 @@ fn select_within_points<'a>(
         if let Some(point) = points.containing(id) {
             expected.extend(point.expected_members().into_iter().cloned());
             trusted.extend(point.all_snapshots().find(|snapshot| snapshot.id == *id));
-            warnings.extend(earlier_damage_warning(point, points));
+            // The members may be from the same point.
+            let warning = earlier_damage_warning(point, points).filter(|it| !warnings.contains(it));
+            warnings.extend(warning);
         } else if source.membership.members.len() == 1 {
             expected.extend(unlisted_peers(source, points, observed));
         }

@@ -100,7 +100,11 @@ fn reason_to_skip(
     if must_start && let Some(reason) = startup_blocker(point) {
         return Some(reason);
     }
-    if must_start && let Some(damaged) = find_damaged_predecessor(point, points) {
+    // Several members are restored only after their verification, or with an override.
+    if must_start
+        && point.expected_members().len() == 1
+        && let Some(damaged) = find_damaged_predecessor(point, points)
+    {
         return Some(text![
             "it has not been verified, and etcd could not start from ",
             damaged.readable()
@@ -121,20 +125,14 @@ pub(super) fn earlier_damage_warning(
     let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
     let time = slot.readable();
     let message = text![
-        "{time} has not been verified, and etcd could not start from the same volumes at \
-         {damaged}. To verify it first, ",
+        "{time} has not been verified, and the last verified backup of its volumes, from \
+         {damaged}, is unusable. To verify it first, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ];
     Some(etcd_cluster.warning(WarningType::NotExamined, message))
 }
 
-/// For an unverified point, finds the last verified backup of the same volumes, and returns its
-/// slot if etcd could not start from it. Applies only to single-member clusters, because they can
-/// be restored without verification.
 fn find_damaged_predecessor(point: &RecoveryPoint, points: &RecoveryPoints<'_>) -> Option<Slot> {
-    if point.expected_members().len() > 1 {
-        return None;
-    }
     let all = points.newest_first;
     let earlier = &all[all.partition_point(|other| other.slot >= point.slot)..];
     LastVerdicts::among(earlier).unusable_at(point)

@@ -98,7 +98,7 @@ proptest! {
             return Ok(());
         }
         let warns_of_short_list = |plan: RestorePlan| {
-            has_warning(&plan.warnings, WarningType::MembersChanged, "listed only members")
+            has_warning(&plan.warnings, WarningType::MembersChanged, "listed only member")
         };
         let is_list_extended = is_mid_update && at_backup.len() > 1 && subset.is_none();
         if is_list_extended {

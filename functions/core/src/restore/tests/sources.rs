@@ -37,6 +37,24 @@ fn slot_and_warnings(plan: RestorePlan) -> (String, Vec<String>) {
 }
 
 #[test]
+fn override_warns_of_an_unverified_point_after_a_corrupt_member() {
+    let request = RestoreRequest::for_slot(NEWEST_SLOT).allow(AllowedRisk::Unordered);
+    let unverified = point(NEWEST_SLOT, &[Completed; 3]);
+    for (earlier, expected) in [
+        (complete_point(SLOT), 0),
+        (complete_point(SLOT).corrupt(), 1),
+    ] {
+        let snapshots = [unverified.to_ec2_snapshots(), earlier.to_ec2_snapshots()].concat();
+        let plan = plan_restore(&request, Vec::new(), snapshots);
+        let earlier_time = earlier.slot.readable();
+        let warnings = plan.warnings.iter().filter(|warning| {
+            warning.kind == WarningType::NotExamined && warning.message.contains(&earlier_time)
+        });
+        assert_eq!(warnings.count(), expected);
+    }
+}
+
+#[test]
 fn latest_accepts_skewed_staged_and_degraded_points() {
     for usable in [
         complete_point(NEWEST_SLOT),

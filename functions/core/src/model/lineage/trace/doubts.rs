@@ -8,9 +8,9 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
 
 impl Tracer<'_> {
-    /// The data may have been replaced at any time since these volumes were last verified. One that
-    /// is old enough to make the new etcd count as accepted is verified first. Otherwise the middle
-    /// one halves the range.
+    /// The data may have been replaced at any time since these volumes were last verified. A point
+    /// that is old enough to make the new etcd count as accepted is verified first. Otherwise the
+    /// middle one halves the range.
     pub(super) fn doubt_predecessors(&mut self, point: &RecoveryPoint) {
         let doubted = self.unverified_predecessors(point);
         let middle = doubted.get(doubted.len().saturating_sub(1) / 2).copied();
