@@ -72,7 +72,7 @@ pub(super) fn select_by_id<'a>(
         return Err(missing_fields_refusal(&named, request, observed, settings));
     };
     let points = RecoveryPoints::new(&etcd_cluster, &observed.snapshots);
-    let mut selection = select_within_points(members, &points, observed);
+    let mut selection = select_within_points(members, &points, observed, request);
     if let SourceSelector::Snapshot(..) = &request.selector {
         selection.slot = selection
             .sources
@@ -114,6 +114,7 @@ fn select_within_points<'a>(
     members: Vec<RestoreSource<'a>>,
     points: &RecoveryPoints<'a>,
     observed: &RestoreObservation,
+    request: &RestoreRequest,
 ) -> RestoreSelection<'a> {
     let mut expected = BTreeSet::new();
     let mut trusted: Vec<&ManagedSnapshot> = Vec::new();
@@ -129,9 +130,7 @@ fn select_within_points<'a>(
         if let Some(point) = points.containing(id) {
             expected.extend(point.expected_members().into_iter().cloned());
             trusted.extend(point.all_snapshots().find(|snapshot| snapshot.id == *id));
-            // The members may be from the same point.
-            let warning = earlier_damage_warning(point, points).filter(|it| !warnings.contains(it));
-            warnings.extend(warning);
+            warnings.extend(earlier_damage_warning(point, points, request));
         } else if source.membership.members.len() == 1 {
             expected.extend(unlisted_peers(source, points, observed));
         }

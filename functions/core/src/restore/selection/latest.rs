@@ -17,6 +17,7 @@ use crate::model::point::survivor::is_survivor_point;
 use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit};
 use crate::model::raft::verdict::Verdict;
 use crate::model::volume_plan::point::RecoveryPoints;
+use crate::restore::request::validated::{AllowedRisk, RestoreRequest};
 
 /// How many of the skipped points are reported with their reasons.
 pub(crate) const MAX_SKIPPED_SHOWN: usize = 3;
@@ -120,7 +121,12 @@ fn reason_to_skip(
 pub(super) fn earlier_damage_warning(
     point: &RecoveryPoint,
     points: &RecoveryPoints<'_>,
+    request: &RestoreRequest,
 ) -> Option<Warning> {
+    // Several members are verified first anyway.
+    if point.expected_members().len() > 1 && !request.allows(AllowedRisk::Unordered) {
+        return None;
+    }
     let damaged = find_damaged_predecessor(point, points)?.readable();
     let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
     let time = slot.readable();

@@ -57,7 +57,7 @@ pub(super) fn select_point<'a>(
             })?
         }
     };
-    warnings.extend(earlier_damage_warning(point, &points));
+    warnings.extend(earlier_damage_warning(point, &points, request));
 
     // If the request includes a removed member, use the point with all its original snapshots.
     let unfiltered = RecoveryPoint::new(point.slot, point.all_snapshots().cloned().collect());
