@@ -337,7 +337,8 @@ impl LocalHistory<'_> {
 /// Returns whether a copy that arrived after the failover is worth another restore.
 ///
 /// For example, the operator restores the copy of 09:00 at 10:05, and that of 10:00 arrives at
-/// 10:15. It is better if it has more writes, or shows that the source had discarded those of 09:00.
+/// 10:15. It is better if it has more writes, or shows that the source had discarded those of
+/// 09:00.
 fn has_better_copy(source: &DataCatalog, copies: &[Snapshot], failover: Failover) -> bool {
     let Failover { copy, restored_at } = failover;
     let has_new_copy = copies.iter().any(|it| it.started > restored_at);

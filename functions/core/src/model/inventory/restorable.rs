@@ -88,8 +88,8 @@ impl RestorablePoints<'_> {
         }
     }
 
-    /// Applies the policy to the points with a usable quorum. It also applies it as if no defect had
-    /// been found and nothing were verified, so that no finding causes an earlier deletion.
+    /// Applies the policy to the points with a usable quorum. It also applies it as if no defect
+    /// had been found and nothing were verified, so that no finding causes an earlier deletion.
     fn kept_quorums(
         &self,
         needs: &[DataNeed],
@@ -122,8 +122,8 @@ impl RestorablePoints<'_> {
             .collect()
     }
 
-    /// Returns every point that a plan could recommend, with a rival or without it. That is the newest
-    /// one that needs nothing, and the newest later one with each kind of drawback.
+    /// Returns every point that a plan could recommend, with a rival or without it. That is the
+    /// newest one that needs nothing, and the newest later one with each kind of drawback.
     fn restore_candidates(
         &self,
         lineage: &Lineage,

@@ -34,15 +34,16 @@ impl<'a> LastVerdicts<'a> {
         }
     }
 
-    /// If the snapshot is unverified, and its member could not start from the volume's last verified
-    /// one, returns the slot of that one.
+    /// If the snapshot is unverified, and its member could not start from the volume's last
+    /// verified one, returns the slot of that one.
     fn damaged_at(&self, snapshot: &ManagedSnapshot) -> Option<Slot> {
         let (_, last) = self.0.get(&snapshot.volume.id)?;
         let is_damaged = last.is_corrupt() || last.position().is_some_and(|it| !it.can_start);
         (is_damaged && snapshot.needs_verdict()).then_some(last.slot)
     }
 
-    /// Returns whether too few of the point's `usable` snapshots are free of such damage for a quorum.
+    /// Returns whether too few of the point's `usable` snapshots are free of such damage for a
+    /// quorum.
     pub(crate) fn damages_quorum<'s>(
         &self,
         point: &RecoveryPoint,
@@ -52,8 +53,8 @@ impl<'a> LastVerdicts<'a> {
         undamaged.count() < quorum(point.expected_members().len())
     }
 
-    /// Like [`Self::damaged_at`], for a restore of the whole point. That needs every member, and also
-    /// an order in which they can start.
+    /// Like [`Self::damaged_at`], for a restore of the whole point. That needs every member, and
+    /// also an order in which they can start.
     pub(crate) fn unusable_at(&self, point: &RecoveryPoint) -> Option<Slot> {
         for snapshot in point.selected_snapshots().into_values() {
             if let Some(slot) = self.damaged_at(snapshot) {

@@ -14,8 +14,8 @@ use crate::model::ec2::ids::VolumeId;
 /// Gives such volumes' snapshots the full member list. `points` must be sorted oldest first.
 ///
 /// For example, the volumes of 10:00 list `a/a`, `b/b` and `c/c`, so each snapshot gets `a,b,c`. If
-/// 11:00 lacks c, it inherits that list and is partial. That lasts for as long as such a point would
-/// count as [shrunk](RecoveryPoint::shrunk).
+/// 11:00 lacks c, it inherits that list and is partial. That lasts for as long as such a point
+/// would count as [shrunk](RecoveryPoint::shrunk).
 pub(super) fn complete_member_lists(points: &mut [RecoveryPoint]) {
     let sole_voters = sole_voter_volumes(points);
     let mut previous_list: Option<Arc<BTreeSet<Member>>> = None;

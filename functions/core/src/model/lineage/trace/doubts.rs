@@ -24,8 +24,8 @@ impl Tracer<'_> {
         }
     }
 
-    /// Returns the newest of the `earlier` points that is old enough for its etcd to count as accepted,
-    /// unless `point` is too.
+    /// Returns the newest of the `earlier` points that is old enough for its etcd to count as
+    /// accepted, unless `point` is too.
     fn newest_accepted_by_age(&self, point: &RecoveryPoint, earlier: &[Slot]) -> Option<Slot> {
         let old = earlier
             .iter()
@@ -34,8 +34,8 @@ impl Tracer<'_> {
     }
 
     /// Returns the point whose verdict would show whether etcd was wiped before `first`, its line's
-    /// first verified point, in the last 30 days: one of the same volumes, or else the one they were
-    /// restored from.
+    /// first verified point, in the last 30 days: one of the same volumes, or else the one they
+    /// were restored from.
     pub(super) fn point_to_compare_with(&self, first: &RecoveryPoint) -> Option<Slot> {
         // An acceptance tag does not count, because a forged one must not prevent an alarm.
         if self.is_accepted_by_age(first.slot) {
