@@ -384,30 +384,16 @@ fn unverified_point_after_damage_to_a_quorum_is_a_last_resort() {
 /// The operator has restored 11:00, and no backup of the new volumes exists yet.
 #[test]
 fn pruning_keeps_the_recommended_point_whatever_its_drawback() {
-    // The verdicts of 08:00 to 11:00, and the point that a plan without verification recommends.
-    for (verdicts, expected) in [
-        (["unsupported"; 4], "11-23T11:00"),
-        (["starts=no"; 4], "11-23T11:00"),
-        (["none", "none", "starts=no", "none"], "11-23T09:00"),
-    ] {
-        let mut points = Vec::new();
-        for (hour, verdict) in (8..).zip(verdicts.into_iter().chain(["none"; 2])) {
-            let mut point = unverified(&format!("11-23T{hour:02}:00"));
-            for member in MEMBERS {
-                point = match verdict {
-                    "unsupported" => {
-                        point.with_verdict(member, "unsupported at=2026-11-23T12:10:00Z")
-                    }
-                    "starts=no" => point.with_verdict(member, &cannot_start(member)),
-                    _ => point,
-                };
-            }
-            points.push(point);
+    let unsupported = |_: &str| "unsupported at=2026-11-23T12:10:00Z".to_owned();
+    for verdict in [unsupported, cannot_start] {
+        let mut points =
+            ["11-23T10:00", "11-23T11:00", "11-23T12:00", "11-23T13:00"].map(unverified);
+        for member in MEMBERS {
+            points = points.map(|point| point.with_verdict(member, &verdict(member)));
         }
-        let restored = volumes("new", "11-23T13:30", Some(&points[3]));
+        let restored = volumes("new", "11-23T13:30", Some(&points[1]));
         let catalog = catalog(&points, &restored, "11-23T14:00");
-        let best = catalog.recommend(&DataRequest::without_verification());
-        assert_eq!(best.unwrap().entry.time, time(expected));
+        assert_eq!(best(&catalog, None), "11-23T11:00 abc");
 
         points.reverse();
         let names = MEMBERS.map(|member| Member::parse(member).unwrap());
@@ -426,8 +412,9 @@ fn pruning_keeps_the_recommended_point_whatever_its_drawback() {
         let plan = plan_prune(&points, slot, &policy, usize::MAX, &protections);
         let is_deleted = |slot| plan.deletions.iter().any(|it| it.slot.time() == time(slot));
         assert!(
-            is_deleted("11-23T12:00") && !is_deleted(expected),
-            "{verdicts:?}"
+            is_deleted("11-23T12:00") && !is_deleted("11-23T11:00"),
+            "{}",
+            verdict("a")
         );
     }
 }

@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::usable::{DataNeed, Suitability, is_awaited};
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
-use crate::model::point::damage::LastVerdicts;
 use crate::model::point::divergence::Divergences;
 use crate::model::point::last_good;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -31,17 +30,14 @@ impl RestorablePoints<'_> {
     ) {
         let points = self.points;
         let lineage = Lineage::trace(points, self.sources);
-        let (mut needs, mut after_damage) = (Vec::new(), BTreeSet::new());
-        let mut verdicts = LastVerdicts::default();
-        for point in points.iter().rev() {
-            let (need, usable) = lineage.usable_snapshots(point, self.divergences, self.now);
-            needs.push(need);
-            verdicts.add(point);
-            if verdicts.damages_quorum(point, usable.into_values()) {
-                after_damage.insert(point.slot);
-            }
-        }
-        needs.reverse();
+        let needs: Vec<DataNeed> = points
+            .iter()
+            .map(|point| {
+                lineage
+                    .usable_snapshots(point, self.divergences, self.now)
+                    .0
+            })
+            .collect();
 
         let mut may_be_last_good = last_good::candidates(points);
         may_be_last_good.extend(last_good::inspected_before_damage(points));
@@ -72,7 +68,7 @@ impl RestorablePoints<'_> {
             };
             kept.entry(slot).or_default().insert(reason);
         }
-        for slot in self.restore_candidates(&lineage, &needs, &after_damage) {
+        for slot in self.restore_candidates(&lineage, &needs) {
             let reasons = kept.entry(slot).or_default();
             if reasons.is_empty() {
                 reasons.insert(KeepReason::MayBeLastGood);
@@ -122,30 +118,27 @@ impl RestorablePoints<'_> {
             .collect()
     }
 
-    /// Returns every point that a plan could recommend, with a rival or without it. That is the
-    /// newest one that needs nothing, and the newest later one with each kind of drawback.
-    fn restore_candidates(
-        &self,
-        lineage: &Lineage,
-        needs: &[DataNeed],
-        after_damage: &BTreeSet<Slot>,
-    ) -> Vec<Slot> {
+    /// Returns the points that a plan would try, with a rival or without it: the newest suitable
+    /// one, even a last resort, and the newest verified one, with any unverified one after it.
+    fn restore_candidates(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
         let wanted = lineage.branch(None);
         let mut slots = Vec::new();
         for branch in wanted.rival().into_iter().chain([wanted]) {
-            let mut drawbacks = Vec::new();
+            let mut suitable = Vec::new();
             for (point, &need) in self.points.iter().zip(needs) {
                 let suitability = Suitability::of(need, branch.continuity(point.slot));
-                let drawback = (need, after_damage.contains(&point.slot));
-                if suitability == Suitability::Unsuitable || drawbacks.contains(&drawback) {
-                    continue;
-                }
-                slots.push(point.slot);
-                drawbacks.push(drawback);
-                if need == DataNeed::Nothing {
-                    break;
+                if suitability != Suitability::Unsuitable {
+                    suitable.push((point.slot, need));
                 }
             }
+            let newest_with = |wanted: DataNeed| {
+                let found = suitable.iter().find(|(_, need)| *need == wanted);
+                found.map(|(slot, _)| *slot)
+            };
+            let verified = newest_with(DataNeed::Nothing);
+            slots.extend(suitable.first().map(|(slot, _)| *slot));
+            slots.extend(newest_with(DataNeed::Verification).filter(|it| Some(*it) > verified));
+            slots.extend(verified);
         }
         slots
     }
