@@ -217,6 +217,27 @@ async fn status_starts_no_node_while_another_etcd_cluster_is_lost() {
 }
 
 #[tokio::test]
+async fn status_after_restoring_only_a_quorum_starts_its_nodes_before_the_replacement() {
+    let account = LocalAws::account();
+    lose_cluster(&account, &ALL_MEMBERS, &BOTH, "etcd-manager").await;
+    let quorum = json!({
+        "cluster": CLUSTER, "etcd_cluster": "main,events", "members": ["b", "c"], "others": "empty"
+    });
+    follow(&account, quorum).await;
+    let console = TestFunction::named("console").account(&account);
+    let console = console.start().await;
+
+    for steps in status_steps(&console).await {
+        let order = [STORE_CHECK, "Start any", "endpoint health", "kops update"];
+        let positions = order.map(|phrase| steps.find(phrase).expect(&steps));
+        assert!(positions.is_sorted(), "{steps}");
+    }
+    attach_all(&account).await;
+    let running = status_steps(&console).await.concat();
+    assert!(!running.contains("Start any"), "{running}");
+}
+
+#[tokio::test]
 async fn status_between_the_stages_continues_and_undoes_all_parts() {
     let account = LocalAws::account();
     lose_cluster(&account, &ALL_MEMBERS, &BOTH, "etcd-manager").await;

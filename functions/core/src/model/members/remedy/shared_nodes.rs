@@ -172,11 +172,20 @@ impl<'a> SharedNodes<'a> {
             self.target.need(),
             Some(Need::Start | Need::Attach | Need::Rejoin)
         );
-        if let Some(first) = steps.first_mut()
-            && starts_nodes
-            && self.has_detached_restored_volume()
-            && let Some(check) =
-                check_store_step(&self.target.etcd_cluster.cluster, self.target.layout)
+        if !starts_nodes || !self.has_detached_restored_volume() {
+            return steps;
+        }
+        let Some(first) = steps.first_mut() else {
+            return steps;
+        };
+        // A replacement assumes that the other members run, but their restore stopped them.
+        if self.target.need() == Some(Need::Rejoin) {
+            *first = text![
+                "Start any restored member's node that is stopped. ",
+                &*first
+            ];
+        }
+        if let Some(check) = check_store_step(&self.target.etcd_cluster.cluster, self.target.layout)
         {
             *first = check.what.and(Some(&*first));
         }
