@@ -18,8 +18,8 @@ event! {
         /// Selects the [scheduled copies](../standby.md#fail-over) from this region. The function's
         /// own region selects its own recovery points.
         source_region: String = Described("the function's region, or that of a copy's original"),
-        /// The recovery point's time, or `latest` for the latest complete point that `verify` has
-        /// found usable.
+        /// The recovery point's time, or `latest` for the latest complete, usable point. Several
+        /// members need verdicts.
         recovery_point: String = Value(defaults::LATEST),
         /// Selects the latest recovery point with no data from after this time, such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.

@@ -210,7 +210,7 @@ impl Lineage {
     }
 
     /// Returns whether the new etcd of a cut has become the wanted one: it was accepted, was
-    /// restored, or is 30 days old.
+    /// restored, or the newest point is 30 days after its first.
     fn has_taken_over(&self, line: LineId) -> bool {
         let line = &self.lines[line];
         let newest = self.points.keys().next_back();
