@@ -322,7 +322,8 @@ impl<'a> MemberSample<'a> {
     }
 }
 
-/// Returns whether any member's log grew between this member's two snapshots.
+/// Returns whether any member's log grew between this member's two snapshots. A log that has only
+/// caught up with this member's does not count: the last write may fall between a point's snapshots.
 fn another_log_grew(earlier: MemberSample<'_>, later: MemberSample<'_>) -> bool {
     for other_later in &later.point.snapshots {
         let is_same_volume =
@@ -336,7 +337,12 @@ fn another_log_grew(earlier: MemberSample<'_>, later: MemberSample<'_>) -> bool 
             .duration_since(other_earlier.started)
             <= MAX_COMPARISON_SKEW
             && other_later.started.duration_since(later.snapshot.started) <= MAX_COMPARISON_SKEW;
+        let other = MemberSample {
+            snapshot: other_later,
+            ..later
+        };
         if is_covered
+            && has_same_log(later, other) == Some(false)
             && let Some(after) = other_later.position()
             && let Some(before) = other_earlier.position()
             && after.last > before.last
@@ -402,6 +408,9 @@ mod tests {
 
         let points = [verified_point(5, [93, 93, 93]), before()];
         assert_symptom("no log grew", &points, None);
+
+        let points = [verified_point(5, [93; 3]), verified_point(2, [93, 93, 92])];
+        assert_symptom("c has only caught up with an idle etcd", &points, None);
 
         let points = [verified_point(5, [139, 93, 139]), before()];
         assert_symptom("b stalled", &points, stalled);
