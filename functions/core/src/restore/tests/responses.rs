@@ -322,6 +322,21 @@ fn assert_step_prefixes(steps: &[String], expected: &[&str]) {
 }
 
 #[test]
+fn node_in_an_abandoned_zone_is_stopped_but_not_awaited() {
+    let request = replace_request()
+        .with_members(&["b", "c"])
+        .with_empty_others()
+        .allow(AllowedRisk::Attached);
+    let volumes = ["a", "b", "c"].map(|name| old_volume(name).attached_to(&format!("i-{name}")));
+
+    let steps = plan_with_nodes(&request, volumes.to_vec()).render_steps_before();
+
+    let stop = steps.iter().find(|step| step.contains("masters-a"));
+    let stop = stop.expect("the group in the abandoned zone should be stopped");
+    assert!(stop.contains("i-b") && !stop.contains("i-a"), "{stop}");
+}
+
+#[test]
 fn operator_steps_name_instances_and_groups_in_order() {
     let volumes = vec![
         old_volume("a"),

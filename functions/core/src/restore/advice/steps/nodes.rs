@@ -81,9 +81,9 @@ impl AffectedNodes {
 
     /// Returns the steps that stop the nodes. All nodes must be down before any is started again,
     /// because a rolled-back member must not connect to a member that kept running.
-    pub(super) fn stop_steps(&self) -> Vec<Step> {
+    pub(super) fn stop_steps(&self, stranded_zones: &BTreeSet<&Zone>) -> Vec<Step> {
         let mut steps = Vec::new();
-        steps.extend(stop_groups_step(&self.control_plane));
+        steps.extend(stop_groups_step(&self.control_plane, stranded_zones));
         let ungrouped = ungrouped_instances(&self.control_plane);
         if !ungrouped.is_empty() {
             steps.push(Step::new(format!(
@@ -133,14 +133,15 @@ impl AffectedNodes {
     }
 }
 
-/// Returns the step that scales the nodes' groups to 0, or `None` if no group has an instance.
-fn stop_groups_step(nodes: &[ControlPlaneNode]) -> Option<Step> {
+/// Returns the step that scales the nodes' groups to 0, or `None` if no group has an instance. EC2
+/// may be unable to terminate a node in a stranded zone, so a later step says when to wait for that.
+fn stop_groups_step(nodes: &[ControlPlaneNode], stranded_zones: &BTreeSet<&Zone>) -> Option<Step> {
     let mut commands = Vec::new();
-    let mut described = Vec::new();
+    let mut awaited = Vec::new();
     for (group, instances) in instances_by_group(nodes) {
         if !instances.is_empty() {
             commands.push(resize_command(group, STOPPED_SIZE));
-            described.extend(instances);
+            awaited.extend(instances);
         }
     }
     if commands.is_empty() {
@@ -151,9 +152,17 @@ fn stop_groups_step(nodes: &[ControlPlaneNode]) -> Option<Step> {
          to 0: ",
         Text::join(commands, ", ")
     ]);
-    let described = join(described);
+    for node in nodes {
+        if stranded_zones.contains(&node.zone) {
+            awaited.retain(|instance| **instance != node.instance);
+        }
+    }
+    if awaited.is_empty() {
+        return Some(step);
+    }
+    let awaited = join(awaited);
     Some(step.with_details(text![
-        "Wait until EC2 has terminated {described}. kops' lifecycle hook delays that by \
+        "Wait until EC2 has terminated {awaited}. kops' lifecycle hook delays that by \
          minutes, unless you terminate them yourself"
     ]))
 }

@@ -43,7 +43,7 @@ impl<'a> Cutover<'a> {
         }
         steps.extend(self.of_each(|part| part.before_stop.clone()));
         steps.push(pause_step());
-        steps.extend(self.nodes().stop_steps());
+        steps.extend(self.nodes().stop_steps(&self.stranded_zones()));
         steps.extend(wait_for_detach_step(
             self.facts().flat_map(|it| &it.detaching),
         ));
@@ -83,6 +83,10 @@ impl<'a> Cutover<'a> {
 
     fn nodes(&self) -> AffectedNodes {
         AffectedNodes::union(self.facts().map(|part| &part.nodes))
+    }
+
+    fn stranded_zones(&self) -> BTreeSet<&'a Zone> {
+        self.facts().flat_map(|part| &part.stranded.zones).collect()
     }
 
     fn copied_from(&self) -> Option<&Region> {
@@ -161,11 +165,11 @@ impl<'a> Cutover<'a> {
     }
 
     fn start_nodes_step(&self) -> Step {
-        let stranded = self.facts().map(|part| &part.stranded);
-        if let Some(step) = stranded.clone().find_map(|it| it.start_in_new_zone.clone()) {
+        let mut stranded = self.facts().map(|part| &part.stranded);
+        if let Some(step) = stranded.find_map(|it| it.start_in_new_zone.clone()) {
             return step;
         }
-        let stranded_zones: BTreeSet<&Zone> = stranded.flat_map(|it| &it.zones).collect();
+        let stranded_zones = self.stranded_zones();
         if !stranded_zones.is_empty() {
             self.nodes().start_other_zones_step(&stranded_zones)
         } else if self.copied_from().is_some() {
