@@ -217,7 +217,7 @@ async fn status_starts_no_node_while_another_etcd_cluster_is_lost() {
 }
 
 #[tokio::test]
-async fn status_after_restoring_only_a_quorum_starts_its_nodes_before_the_replacement() {
+async fn status_after_restoring_only_a_quorum_prepares_for_the_replacement() {
     let account = LocalAws::account();
     lose_cluster(&account, &ALL_MEMBERS, &BOTH, "etcd-manager").await;
     let quorum = json!({
@@ -228,7 +228,13 @@ async fn status_after_restoring_only_a_quorum_starts_its_nodes_before_the_replac
     let console = console.start().await;
 
     for steps in status_steps(&console).await {
-        let order = [STORE_CHECK, "Start any", "endpoint health", "kops update"];
+        let order = [
+            STORE_CHECK,
+            "Start any",
+            "terraform import",
+            "endpoint health",
+            "kops update cluster --name",
+        ];
         let positions = order.map(|phrase| steps.find(phrase).expect(&steps));
         assert!(positions.is_sorted(), "{steps}");
     }

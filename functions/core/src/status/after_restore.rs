@@ -20,8 +20,8 @@ use crate::model::restores::closing_steps::{
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
-/// Returns the steps to append to the report's. There are none while the etcd cluster needs
-/// anything but its nodes or its first backup, or if a recovery has made the volumes.
+/// Returns the steps to add to the report's. There are none while the etcd cluster needs anything
+/// but its nodes, a member or its first backup, or if a recovery has made the volumes.
 pub(super) fn closing_steps(
     report: &HealthReport,
     state: &EtcdClusterState<'_>,
@@ -39,6 +39,15 @@ pub(super) fn closing_steps(
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
         return Vec::new();
     };
+    if report.need == Need::Rejoin && diagnosis.wait.is_none() {
+        // Replacing a member runs kops or Terraform.
+        let later = Step::new(text![
+            "The volumes were restored at ",
+            format_utc(created),
+            ". Check the status again after the replacement, for that restore's last steps"
+        ]);
+        return vec![import_step(diagnosis, siblings, now), later];
+    }
     if is_blocked {
         return Vec::new();
     }

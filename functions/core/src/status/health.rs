@@ -143,11 +143,12 @@ impl<'a> HealthAssessor<'a> {
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
             let closing = closing_steps(&report, state, diagnosis, &siblings, backups, self.now);
             report.has_closing_steps = !closing.is_empty();
-            // A backup can wait, and is of no use while the nodes are stopped.
-            let index = if report.need.is_urgent() {
-                report.steps.len()
-            } else {
-                0
+            let index = match report.need {
+                // The first step says what to do, and the others run kops.
+                Need::Rejoin => report.steps.len().min(1),
+                need if need.is_urgent() => report.steps.len(),
+                // A backup can wait, and is of no use while the nodes are stopped.
+                _ => 0,
             };
             report.steps.splice(index..index, closing);
             if let Some(step) = self.left_out_step(&on_nodes) {
