@@ -106,7 +106,7 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
         @if !result.refusals.is_empty() { (render_refusals(viewer, result)) }
         @for part in result.parts() { (render_members(part, result.outcome)) }
         @if !result.next_steps.is_empty() {
-            h3 { "Follow these steps in order" }
+            h3 { (steps_heading(result)) }
             @let buttons = buttons(viewer, result);
             (checklist(result.next_steps.iter().map(|step| render_checklist_step(viewer, step, &buttons))))
             @if result.apply.is_some() || result.undo.is_some() { (render_permissions_note(viewer)) }
@@ -122,6 +122,15 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
 /// Advice against a rollback is recommended even if the cluster is healthy.
 fn suggestion_style(result: &RestoreResult) -> ButtonStyle {
     ButtonStyle::primary_if(result.discouraged || !result.is_healthy_rollback())
+}
+
+fn steps_heading(result: &RestoreResult) -> &'static str {
+    let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
+    if follows_steps && result.outcome == Outcome::Planned && result.is_healthy_rollback() {
+        "Unless this is a rehearsal, follow these steps in order. They take the API down"
+    } else {
+        "Follow these steps in order"
+    }
 }
 
 /// Returns the style of the button to which the steps lead.

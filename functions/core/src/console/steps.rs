@@ -37,6 +37,10 @@ pub(super) fn render_first(
     html! {
         (render_headline(viewer, health, &headline))
         @if let Some(step) = health.steps.first() { div { (render_what(viewer, step, is_prominent)) } }
+        // The row looks healthy after a restore, so its first step could pass for the last.
+        @if health.has_closing_steps && health.steps.len() > 1 {
+            p { "More steps follow on each etcd cluster's page." }
+        }
     }
 }
 

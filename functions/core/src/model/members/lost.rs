@@ -79,8 +79,8 @@ impl MemberLoss {
             let strays = humanize::members(&self.strays);
             let cause = text!["`verify` found that {strays} runs an etcd of its own"];
             let advice = text![
-                "Do not restore: the other members are enough for quorum, and have newer data \
-                 than any snapshot. Replace {names} instead"
+                "Do not restore: the other members are enough for quorum, and a restore would \
+                 lose their later writes. Replace {names} instead"
             ];
             steps.push(advice.and((!self.strays.is_empty()).then_some(cause)));
             steps.append(self.resources.store_check_step());

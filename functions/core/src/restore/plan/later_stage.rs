@@ -153,7 +153,8 @@ fn quorum_not_up_refusal(reasons: Vec<Text>) -> Refusal {
     let message = text![
         "the first-stage members must be running and healthy before the others can join. ",
         Text::join(merge_messages(reasons, |reason| reason), ". "),
-        ". Start the control-plane nodes, wait until etcdctl reports those members as healthy, and ",
+        ". Start the nodes only by the first stage's steps, which the status also has. Wait until \
+         etcdctl reports those members as healthy, and ",
         Remedy::again(),
         ". To skip this check, set ",
         field!(restore.allow_unattached),

@@ -25,9 +25,9 @@ pub(super) fn undo_warnings(
     }
 
     let message = text![
-        "everything written to the restored volumes of ",
+        "etcd loses everything written to the restored volumes of ",
         Text::subject(etcd_cluster.name.as_str()),
-        " since the apply is lost"
+        " since the apply"
     ];
     warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     let restored = members.iter().filter_map(|it| it.new.as_ref()).collect();
