@@ -60,6 +60,14 @@ pub(crate) struct Recommendation<'a> {
     pub rival: Option<Rival>,
 }
 
+impl Recommendation<'_> {
+    /// Returns whether there is a question between etcds, and `time` is one of its answers.
+    pub(crate) fn has_answer(&self, time: Timestamp) -> bool {
+        self.rival
+            .is_some_and(|rival| time == self.entry.time || time == rival.best)
+    }
+}
+
 /// A new etcd that ran for more than a day, and that nobody has accepted.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rival {

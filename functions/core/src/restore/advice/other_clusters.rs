@@ -363,10 +363,8 @@ fn time_limit(
     let limit = situation.request.next_at.or_else(chosen)?;
     // The answer to one etcd cluster's question says nothing about the others' data.
     let best = situation.catalog().recommend(&DataRequest::default());
-    let answers = best.and_then(|best| Some([best.entry.time, best.rival?.best]));
-    answers
-        .is_none_or(|times| !times.contains(&limit))
-        .then_some(limit)
+    let is_answer = best.is_some_and(|best| best.has_answer(limit));
+    (!is_answer).then_some(limit)
 }
 
 /// Returns the history from which to restore another etcd cluster. Chosen copies are used for
