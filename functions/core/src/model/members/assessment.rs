@@ -8,7 +8,7 @@ use jiff::Timestamp;
 
 use super::confirmed_outage::ConfirmedOutage;
 use super::data::stray_volumes;
-use super::data::{has_data, is_unverified, latest_point_with_data, volume_cluster_ids};
+use super::data::{has_data, is_unverified, snapshots_with_data, volume_cluster_ids};
 use super::evidence::{
     MemberEvidence, PartialMembershipChange, WriteStall, detect_membership_change,
     detect_write_stall,
@@ -119,9 +119,7 @@ impl<'a> MembershipHealth<'a> {
             names = newest.expected_members();
         }
 
-        let before = latest_point_with_data(points)
-            .map(RecoveryPoint::selected_snapshots)
-            .unwrap_or_default();
+        let before = snapshots_with_data(points);
         let strays = stray_volumes(&member_list, points);
         let mut states = BTreeMap::new();
         let mut volumes_with_data = Vec::new();
@@ -139,8 +137,9 @@ impl<'a> MembershipHealth<'a> {
                 .map(|(_, volume)| *volume)
                 .partition(|volume| {
                     !strays.contains(&volume.id)
-                        && has_joined(volume)
-                            .unwrap_or_else(|| has_data(member, volume, &before, points))
+                        && has_joined(volume).unwrap_or_else(|| {
+                            has_data(member, volume, &member_list, &before, points)
+                        })
                 });
             if with_data.is_empty()
                 && let Some(volume) = without_data

@@ -35,6 +35,19 @@ pub(crate) fn latest_point_with_data(points: &[RecoveryPoint]) -> Option<&Recove
     Some(newest)
 }
 
+/// Returns the snapshots that show which volume had each member's data. Without a valid point, as
+/// after a failover, any snapshot of a restored volume shows that, even a pending one.
+pub(super) fn snapshots_with_data(points: &[RecoveryPoint]) -> BTreeMap<&Member, &ManagedSnapshot> {
+    if let Some(point) = latest_point_with_data(points) {
+        return point.selected_snapshots();
+    }
+    let oldest_first = points.iter().rev().flat_map(|point| &point.snapshots);
+    oldest_first
+        .filter(|snapshot| snapshot.volume.source.is_some())
+        .map(|snapshot| (&snapshot.member_ref.member, snapshot))
+        .collect()
+}
+
 fn has_same_etcd_on_all_volumes(point: &RecoveryPoint) -> bool {
     let cluster_ids: Option<BTreeSet<Option<u64>>> = point
         .selected_snapshots()
@@ -44,11 +57,12 @@ fn has_same_etcd_on_all_volumes(point: &RecoveryPoint) -> bool {
     cluster_ids.is_some_and(|ids| ids.iter().flatten().count() <= 1)
 }
 
-/// Returns whether `volume` may hold the member's data. `before` holds the snapshots of the point
-/// from [`latest_point_with_data`].
+/// Returns whether `volume` may hold the member's data. `before` is from
+/// [`snapshots_with_data`].
 pub(super) fn has_data(
     member: &Member,
     volume: &Volume,
+    member_list: &MemberList<'_>,
     before: &BTreeMap<&Member, &ManagedSnapshot>,
     points: &[RecoveryPoint],
 ) -> bool {
@@ -57,7 +71,8 @@ pub(super) fn has_data(
     }
     let is_blank_replacement = before.get(member).is_some_and(|before| {
         before.volume.id != volume.id
-            && (is_blank(volume, before.started) || was_left_blank(volume, before, points))
+            && (is_blank(volume, before.started)
+                || was_left_blank(volume, before, member_list, points))
     });
     if !is_blank_replacement {
         return true;
@@ -72,13 +87,30 @@ pub(super) fn has_data(
 
 /// Returns whether the volume was created blank, and had no data when `restored` took its place. An
 /// undo brings back such a volume.
-fn was_left_blank(volume: &Volume, restored: &ManagedSnapshot, points: &[RecoveryPoint]) -> bool {
-    let has_volume = |point: &RecoveryPoint| point.source_volumes().contains(&volume.id);
-    let last_backup = points.iter().position(has_volume);
+///
+/// If a peer's volume with the data has come back too, the member may well have joined that peer.
+/// Only a verdict then shows that it has not.
+fn was_left_blank(
+    volume: &Volume,
+    restored: &ManagedSnapshot,
+    member_list: &MemberList<'_>,
+    points: &[RecoveryPoint],
+) -> bool {
+    if volume.snapshot.is_some() || restored.volume.source.is_none() {
+        return false;
+    }
+    let is_in = |point: &RecoveryPoint, it: &Volume| point.source_volumes().contains(&it.id);
+    let last_backup = points.iter().position(|point| is_in(point, volume));
     let with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
-    volume.snapshot.is_none()
-        && restored.volume.source.is_some()
-        && !with_data.is_some_and(has_volume)
+    if with_data.is_some_and(|point| is_in(point, volume)) {
+        return false;
+    }
+    let has_returned_with_data = |(_, peer): &(Member, &Volume)| {
+        peer.created <= volume.created && !volume_cluster_ids(&peer.id, points).is_empty()
+    };
+    let member = &restored.member_ref.member;
+    latest_inspected_snapshot(points, member, &volume.id).is_some()
+        || !member_list.volumes.iter().any(has_returned_with_data)
 }
 
 /// Returns the volumes on which a member runs another etcd than the continuing quorum.

@@ -20,7 +20,7 @@ use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// The volume on which a member last had the wanted data.
 pub(crate) struct LastVolume<'a> {
-    /// The member's last snapshot with that data. Its volume is this one, unless a restore followed.
+    /// The member's last snapshot with that data, or else its last of all. Its volume is this one, unless a restore followed.
     pub snapshot: &'a ManagedSnapshot,
     pub id: VolumeId,
 }
@@ -97,12 +97,16 @@ impl MembershipHealth<'_> {
                 let is_early = before.is_none_or(|before| point.slot <= before.slot);
                 (is_early && !snapshot.is_corrupt()) || !snapshot.volume.created_blank
             });
-            let Some((point, snapshot)) = last else {
+            // A restore cannot retire an untagged volume, but discards its later writes all the same.
+            let is_current = last.is_some_and(|(point, _)| !branch.is_before_restore(point.slot));
+            // After a failback, only discarded points may be left to say which tags the member has.
+            let mut snapshots = points.iter().flat_map(|point| &point.snapshots);
+            let any = || snapshots.find(|snapshot| snapshot.member_ref.member == member);
+            let Some(snapshot) = last.map(|(_, snapshot)| snapshot).or_else(any) else {
                 continue;
             };
             let last = LastVolume::new(snapshot, self.signals.volumes, records);
-            // A restore cannot retire an untagged volume, but discards its later writes all the same.
-            if last.id != snapshot.volume.id || !branch.is_before_restore(point.slot) {
+            if is_current || last.id != snapshot.volume.id {
                 found.push(last);
             }
         }
