@@ -377,9 +377,12 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
     };
     let has_volumes = report.members.iter().any(|member| member.volume.is_some());
     if let Some(own) = own.filter(|own| own.is_failing_over) {
+        // `backup` reports such a loss too, and knows nothing of the failover.
+        let mut members = report.members.iter();
+        let is_lost = report.need == Need::Restore && members.any(|it| it.volume.is_none());
         report.need = Need::Restore;
         report.urgency.need = Need::Restore;
-        report.finding = has_volumes.then_some(FindingKind::CopiesNotRestored);
+        report.finding = (has_volumes && !is_lost).then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
     } else if let Some(first) = own.or_else(sibling) {
         if let Some(own) = own.filter(|_| has_volumes && !report.need.is_urgent()) {

@@ -290,7 +290,12 @@ impl LocalHistory<'_> {
     /// Discards the copies that are later than a failover's, if etcd has moved here for good.
     fn record_failover(&self, region: &Region, source: &mut DataCatalog) {
         let lineage = &self.catalog.lineage;
+        // A failover that has left neither a volume nor a point with a quorum counts as called off.
+        let mut entries = self.catalog.entries.iter();
+        let has_remains =
+            self.live_volumes().next().is_some() || entries.any(|it| it.need != DataNeed::Quorum);
         if let Some(failover) = lineage.branch(None).failover_from(region)
+            && has_remains
             && lineage.wanted_region(region, &source.lineage, None) == WantedRegion::This
         {
             source.lineage.add_failover(failover);
@@ -340,13 +345,15 @@ impl LocalHistory<'_> {
 /// 10:15. It is better if it has more writes, or shows that the source had discarded those of
 /// 09:00.
 fn has_better_copy(source: &DataCatalog, copies: &[Snapshot], failover: Failover) -> bool {
-    let Failover { copy, restored_at } = failover;
+    let Failover {
+        copy, restored_at, ..
+    } = failover;
     let has_new_copy = copies.iter().any(|it| it.started > restored_at);
     if has_new_copy && source.is_discarded(copy, None) {
         return true;
     }
     let wanted = source.lineage.branch(None);
-    for branch in wanted.rival().into_iter().chain([wanted]) {
+    for branch in wanted.rivals().chain([wanted.clone()]) {
         if let Some(last) = branch.last_writes()
             && last.slot != copy
             && source.lineage.is_copied_after(last.slot, restored_at)

@@ -20,7 +20,7 @@ use jiff::Timestamp;
 pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
 use self::copies::{LocalHistory, own_copies};
 pub(crate) use self::entry::DataEntry;
-pub(crate) use self::recommend::{DataRequest, Recommendation};
+pub(crate) use self::recommend::{Answer, AnswerKind, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::{Volume, is_blank};

@@ -1,5 +1,6 @@
 //! The rule that chooses the data for a restore.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
@@ -56,24 +57,41 @@ pub(crate) struct Recommendation<'a> {
     /// Whether `verify` is part of the search for the last point before a new etcd, so that
     /// `entry` is only a guess.
     pub is_searching: bool,
-    /// A new etcd, if only the operator knows whether they want its data instead.
+    /// The question, if only the operator knows whether they want a new etcd's data instead.
     pub rival: Option<Rival>,
 }
 
 impl Recommendation<'_> {
     /// Returns whether there is a question between etcds, and `time` is one of its answers.
     pub(crate) fn has_answer(&self, time: Timestamp) -> bool {
-        self.rival
-            .is_some_and(|rival| time == self.entry.time || time == rival.best)
+        let mut answers = self.rival.iter().flat_map(|rival| &rival.answers);
+        answers.any(|answer| answer.time == time)
     }
 }
 
-/// A new etcd that ran for more than a day, and that nobody has accepted.
-#[derive(Debug, Clone, Copy)]
+/// The question that a new etcd opens if it ran for more than a day, and nobody has accepted it.
+#[derive(Debug, Clone)]
 pub(crate) struct Rival {
-    pub first: Slot,
-    /// The time of its best data.
-    pub best: Timestamp,
+    /// Newest first. There are at least two.
+    pub answers: Vec<Answer>,
+}
+
+/// Data that the operator can choose by its exact time.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct Answer {
+    pub kind: AnswerKind,
+    /// The time of the first point that has only this answer's writes.
+    pub since: Timestamp,
+    pub time: Timestamp,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum AnswerKind {
+    NewEtcd,
+    /// More than a day of writes that an undo, or the return of earlier data, has left behind.
+    LeftBehind,
+    /// The data that the first new etcd replaced.
+    Replaced,
 }
 
 /// The kinds of data that can be recommended, best first.
@@ -99,30 +117,75 @@ impl DataCatalog {
     ) -> Option<Recommendation<'_>> {
         let branch = self.lineage.branch(request.as_of());
         let best = self.best_in(&branch, &is_eligible, request);
-        let rival = branch.rival().and_then(|rival| {
-            let is_own = |entry: &DataEntry| entry.point.is_some() && is_eligible(entry);
-            let first = rival.first_of_new_etcd()?;
-            Some((first, self.best_in(&rival, is_own, request)?))
-        });
-        let Some((first, new)) = rival else {
+        if branch.rival().is_none() {
             return best;
-        };
+        }
+        let mut choices = self.alternatives(&branch, &is_eligible, request);
+        // A late undo adds an answer, but opens no question.
+        if choices.iter().all(|(it, _)| it.kind != AnswerKind::NewEtcd) {
+            return best;
+        }
+        choices.extend(best.map(|best| {
+            let answer = Answer {
+                kind: AnswerKind::Replaced,
+                since: Timestamp::MIN,
+                time: best.entry.time,
+            };
+            (answer, best)
+        }));
+        let (mut answers, mut data): (Vec<_>, Vec<_>) = choices.into_iter().unzip();
         // The operator answers the question with a point's exact time.
-        let Some(best) = best.filter(|_| request.limit != Some(new.entry.time)) else {
-            return Some(new);
-        };
+        if let Some(chosen) = answers.iter().position(|it| request.limit == Some(it.time)) {
+            return Some(data.swap_remove(chosen));
+        }
+        let best = data.pop()?;
+        if data.is_empty() {
+            return Some(best);
+        }
         // The question must have the true times, so the search comes first.
         let verify = best.verify.or(best.earlier);
-        let rival = Rival {
-            first,
-            best: new.entry.time,
-        };
+        let verify = verify.or_else(|| data.iter().find_map(|other| other.verify));
+        answers.sort_by_key(|answer| Reverse(answer.time));
         Some(Recommendation {
             verify,
             is_searching: verify.is_some(),
-            rival: verify.is_none().then_some(rival),
+            rival: verify.is_none().then_some(Rival { answers }),
             ..best
         })
+    }
+
+    /// Returns the answers other than the replaced data, even if points must be verified first.
+    pub(crate) fn other_answers(&self) -> Vec<Answer> {
+        let branch = self.lineage.branch(None);
+        let choices = self.alternatives(&branch, |_| true, &DataRequest::default());
+        choices.into_iter().map(|(answer, _)| answer).collect()
+    }
+
+    /// Returns the best point of each rival, and of each long run that was left behind.
+    fn alternatives(
+        &self,
+        branch: &Branch<'_>,
+        is_eligible: impl Fn(&DataEntry) -> bool,
+        request: &DataRequest,
+    ) -> Vec<(Answer, Recommendation<'_>)> {
+        let rivals = branch
+            .rivals()
+            .map(|rival| (AnswerKind::NewEtcd, rival.first_of_new_etcd(), rival));
+        let left_behind = branch.left_behind().into_iter();
+        let left_behind =
+            left_behind.map(|(first, left)| (AnswerKind::LeftBehind, Some(first), left));
+        let mut choices: Vec<(Answer, Recommendation<'_>)> = Vec::new();
+        for (kind, first, branch) in rivals.chain(left_behind) {
+            let is_own = |entry: &DataEntry| entry.point >= first && is_eligible(entry);
+            let Some((first, best)) = first.zip(self.best_in(&branch, is_own, request)) else {
+                continue;
+            };
+            let (since, time) = (first.time(), best.entry.time);
+            if choices.iter().all(|(other, _)| other.time != time) {
+                choices.push((Answer { kind, since, time }, best));
+            }
+        }
+        choices
     }
 
     /// Returns the data that continues etcd's history as it is now, within the time limit, whatever

@@ -118,12 +118,13 @@ impl RestorablePoints<'_> {
             .collect()
     }
 
-    /// Returns the points that a plan would try, with a rival or without it: the newest suitable
-    /// one, even a last resort, and the newest verified one, with any unverified one after it.
+    /// Returns the points that a plan would try, for the wanted data and for each new etcd that the
+    /// operator could choose instead. These are the newest suitable point, even if it is a last
+    /// resort, the newest verified point, and the newest unverified point after that.
     fn restore_candidates(&self, lineage: &Lineage, needs: &[DataNeed]) -> Vec<Slot> {
         let wanted = lineage.branch(None);
         let mut slots = Vec::new();
-        for branch in wanted.rival().into_iter().chain([wanted]) {
+        for branch in wanted.new_etcds().chain([wanted.clone()]) {
             let mut suitable = Vec::new();
             for (point, &need) in self.points.iter().zip(needs) {
                 let suitability = Suitability::of(need, branch.continuity(point.slot));

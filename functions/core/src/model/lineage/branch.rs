@@ -73,7 +73,8 @@ impl<'a> Branch<'a> {
                     if !is_restored && !lineage.has_taken_over(stretch.line) =>
                 {
                     stretch.is_unaccepted = true;
-                    next = Some(Stretch::whole(parent));
+                    let spared = lineage.spared_line(stretch.line, as_of);
+                    next = Some(Stretch::whole(spared.unwrap_or(parent)));
                 }
                 Origin::Cut { .. } | Origin::Start => {}
             }
@@ -121,15 +122,25 @@ impl<'a> Branch<'a> {
         last.is_unaccepted || newest.is_some_and(|(_, point)| point.link == Continuity::Replaced)
     }
 
-    /// Returns the branch of an unaccepted etcd that the operator may want instead, because it ran
-    /// for more than a day.
-    pub(crate) fn rival(&self) -> Option<Self> {
-        let mut unaccepted = self.stretches.iter().filter(|it| it.is_unaccepted);
-        let rival = unaccepted.find(|it| long_run(self.lineage.points_on(it.line)).is_some())?;
-        Some(Self {
-            stretches: vec![Stretch::whole(rival.line)],
+    /// Returns the branch of each etcd that nobody has accepted, newest first.
+    pub(crate) fn new_etcds(&self) -> impl Iterator<Item = Self> {
+        let unaccepted = self.stretches.iter().filter(|it| it.is_unaccepted);
+        unaccepted.map(|new| Self {
+            stretches: vec![Stretch::whole(new.line)],
             ..*self
         })
+    }
+
+    /// Returns those of them that the operator may want instead, because they ran for more than a
+    /// day.
+    pub(crate) fn rivals(&self) -> impl Iterator<Item = Self> {
+        self.new_etcds()
+            .filter(|new| self.lineage.has_run_long(new.root()))
+    }
+
+    /// Returns the newest rival.
+    pub(crate) fn rival(&self) -> Option<Self> {
+        self.rivals().next()
     }
 
     /// Returns whether the point existed at the time that the branch is for.

@@ -10,6 +10,7 @@ use etcd_backup_contract::notification::DataReplaced;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use jiff::Timestamp;
 
 use super::branch::{LongRun, long_run};
 use super::{Branch, LineId, Lineage, Origin};
@@ -27,6 +28,20 @@ pub(crate) struct LateUndo {
     pub after: Option<Slot>,
     /// Whether a restore would also discard a new etcd, about which the operator must be asked.
     has_rival: bool,
+    /// The line that etcd left, and when.
+    from: LineId,
+    at: Timestamp,
+}
+
+/// Writes that stay wanted although a late undo has left them behind, because it returned to a new
+/// etcd. Discarding them would leave only that etcd, which may be empty, and older points of the
+/// same data.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct SparedRun {
+    /// The line that counts as having replaced these writes, instead of its parent's.
+    new_etcd: LineId,
+    line: LineId,
+    undone_at: Timestamp,
 }
 
 impl Lineage {
@@ -43,17 +58,49 @@ impl Lineage {
             let mut later = self.points.range(left.last..).skip(1);
             let newest = self.points.keys().next_back();
             let is_old = newest.is_some_and(|it| it.since(left.last) >= REPLACEMENT_RETENTION);
-            if !is_old && !self.has_writes_from(left.first.time()) {
+            let is_spared = self.spared_run.is_some_and(|it| it.undone_at == time);
+            if !is_old && (is_spared || !self.has_writes_from(left.first.time())) {
                 let after = later.find(|(_, it)| it.started >= time && it.position.is_some());
                 let after = after.map(|(slot, _)| *slot);
                 undos.push(LateUndo {
                     left,
                     after,
                     has_rival: self.branch(None).rival().is_some(),
+                    from,
+                    at: time,
                 });
             }
         }
         undos
+    }
+
+    /// Finds the run to spare. With a rival there is none, because the operator is then asked.
+    pub(super) fn find_spared_run(&self) -> Option<SparedRun> {
+        let branch = self.branch(None);
+        let new_etcd = branch.new_etcds().last()?.root();
+        let undo = self.late_undos().pop()?;
+        let left = Branch::new(self, undo.from, None);
+        let mut points = self.points.iter();
+        let lacks_wanted_point = points.any(|(&slot, point)| {
+            point.has_quorum
+                && branch.continuity(slot).is_wanted()
+                && !left.includes(point.line, slot.time())
+        });
+        if lacks_wanted_point || left.root() != branch.root() || branch.rival().is_some() {
+            return None;
+        }
+        Some(SparedRun {
+            new_etcd,
+            line: left.wanted_line(),
+            undone_at: undo.at,
+        })
+    }
+
+    /// Returns the line of the spared run, if this new etcd had replaced it by then.
+    pub(super) fn spared_line(&self, new_etcd: LineId, as_of: Option<Timestamp>) -> Option<LineId> {
+        let spared = self.spared_run.filter(|it| it.new_etcd == new_etcd)?;
+        let is_undone = as_of.is_none_or(|as_of| as_of >= spared.undone_at);
+        is_undone.then_some(spared.line)
     }
 
     /// Returns the line of the earliest restore that a move has undone.
@@ -100,6 +147,29 @@ impl Lineage {
 }
 
 impl Branch<'_> {
+    /// Returns the runs of more than a day that etcd had left for earlier data by the branch's time,
+    /// each with its first point: those of late undos, and of rivals.
+    pub(crate) fn left_behind(&self) -> Vec<(Slot, Self)> {
+        let lineage = self.lineage;
+        let is_past = |time| self.as_of.is_none_or(|as_of| as_of >= time);
+        let mut runs = Vec::new();
+        for undo in lineage.late_undos() {
+            if is_past(undo.at) {
+                runs.push((undo.left.first, Self::new(lineage, undo.from, self.as_of)));
+            }
+        }
+        for (&(_, from), &(time, to)) in lineage.moves.iter().zip(lineage.moves.iter().skip(1)) {
+            if to < from && is_past(time) {
+                let left = Self::new(lineage, from, self.as_of);
+                runs.extend(
+                    left.rivals()
+                        .filter_map(|it| Some((it.first_of_new_etcd()?, it))),
+                );
+            }
+        }
+        runs
+    }
+
     /// Returns the branch's points since the restore that began this line, if they span over a day.
     fn run_since(&self, fork: LineId) -> Option<LongRun> {
         let points = self
@@ -122,11 +192,11 @@ impl LateUndo {
         let LongRun { first, last } = self.left;
         let plan = Event {
             recovery_point: (!self.has_rival).then(|| last.to_string()),
-            replace: Some(true),
+            replace: (!self.has_rival).then_some(true),
             ..id.event(Mode::Plan)
         };
         let purpose = if self.has_rival {
-            "To restore those writes, which discards the new etcd too, add that time as `at`, and"
+            "To choose between those writes and the new etcd,"
         } else {
             "To plan the restore of those writes,"
         };

@@ -20,9 +20,10 @@ pub(crate) mod usable;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 pub(crate) use self::branch::{Branch, MAX_IGNORED_RUN};
+use self::late_undo::SparedRun;
 use self::regions::RestoredCopy;
 pub(crate) use self::trace::LineageSources;
 use crate::model::ec2::ids::{Member, VolumeId};
@@ -44,6 +45,7 @@ pub(crate) struct Lineage {
     is_attached: bool,
     /// When each point reached the standby, if this is the lineage of copies.
     copy_times: BTreeMap<Slot, Timestamp>,
+    spared_run: Option<SparedRun>,
 }
 
 /// An index into [`Lineage::lines`].
@@ -218,6 +220,20 @@ impl Lineage {
             .zip(line.first_point)
             .is_some_and(|(newest, first)| newest.since(first) >= REPLACEMENT_RETENTION);
         line.is_accepted || line.is_chosen || is_old
+    }
+
+    /// Returns whether a line's points span more than a day. A retired volume does not run, so the
+    /// time that etcd spent on other lines in between does not count.
+    fn has_run_long(&self, line: LineId) -> bool {
+        let mut points: Vec<_> = self.points.iter().collect();
+        points.retain(|(_, point)| point.has_quorum);
+        let mut running_time = SignedDuration::ZERO;
+        for ((from, earlier), (to, later)) in points.iter().zip(points.iter().skip(1)) {
+            if earlier.line == line && later.line == line {
+                running_time += to.since(**from);
+            }
+        }
+        running_time > MAX_IGNORED_RUN
     }
 
     /// Returns a line's points, oldest first.

@@ -62,6 +62,8 @@ pub(crate) struct RestoredCopy {
 #[derive(Clone, Copy)]
 pub(crate) struct Failover {
     pub copy: Slot,
+    /// The time of the first restore of that copy, which discarded the later ones.
+    began_at: Timestamp,
     /// The time of the last restore here, which may be a later one from this region's own points.
     pub restored_at: Timestamp,
 }
@@ -154,7 +156,7 @@ impl Lineage {
 
     /// Records a failover in the lineage of its copies. Like any restore, it discards the writes
     /// that its point lacks.
-    pub(crate) fn add_failover(&mut self, Failover { copy, restored_at }: Failover) {
+    pub(crate) fn add_failover(&mut self, Failover { copy, began_at, .. }: Failover) {
         let Some(point) = self.points.get(&copy) else {
             return;
         };
@@ -163,8 +165,8 @@ impl Lineage {
             until: copy.time(),
             replaced: self.current_line(),
         }));
-        self.moves.retain(|(moved, _)| *moved <= restored_at);
-        self.moves.push((restored_at, self.lines.len() - 1));
+        self.moves.retain(|(moved, _)| *moved <= began_at);
+        self.moves.push((began_at, self.lines.len() - 1));
     }
 }
 
@@ -221,9 +223,15 @@ fn source_state(source: &Branch<'_>, local: &Branch<'_>, restored_at: Timestamp)
 impl<'a> Branch<'a> {
     /// Returns the failover that the branch descends from, if it came from `region`.
     pub(crate) fn failover_from(&self, region: &Region) -> Option<Failover> {
+        let copy = self.restored_copy()?.slot;
+        let (began_at, _) = self.lineage.moves.iter().find(|(_, line)| {
+            let restored = Branch::new(self.lineage, *line, None).restored_copy();
+            restored.is_some_and(|it| it.slot == copy && it.region == *region)
+        })?;
         Some(Failover {
+            copy,
+            began_at: *began_at,
             restored_at: self.last_restore_since_failover(region)?,
-            copy: self.restored_copy()?.slot,
         })
     }
 
@@ -256,10 +264,15 @@ impl<'a> Branch<'a> {
         self.last_writes().is_some() || slots.any(|slot| self.is_before_restore(*slot))
     }
 
-    /// Returns whether an operator has confirmed the cluster's deletion at this point or later.
+    /// Returns whether an operator has confirmed the cluster's deletion at this point or later, and
+    /// has not restored its data since.
     fn is_deleted_after(&self, slot: Slot) -> bool {
-        let mut later = self.lineage.points.range(slot..);
-        later.any(|(slot, point)| point.ends_cluster && self.is_by_then(*slot))
+        let points = self.lineage.points.range(slot..);
+        let mut ends = points.filter(|(slot, it)| it.ends_cluster && self.is_by_then(**slot));
+        let Some((_, last)) = ends.next_back() else {
+            return false;
+        };
+        !self.is_before_restore(slot) || last.line >= self.wanted_line()
     }
 
     pub(crate) fn restored_copy(&self) -> Option<&'a RestoredCopy> {

@@ -6,7 +6,6 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
-use super::branch::long_run;
 use super::{Branch, Continuity, Lineage, Origin};
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
@@ -16,6 +15,7 @@ use crate::model::raft::RaftPosition;
 
 /// A replacement of an etcd cluster's data between two recovery points.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 pub struct DataReplacement {
     /// The last verified point with the wanted data.
     pub before: Slot,
@@ -32,6 +32,8 @@ pub struct DataReplacement {
     is_on_new_volumes: bool,
     /// Whether the operator must choose between `before` and a new etcd that ran for over a day.
     has_rival: bool,
+    /// Whether a late undo has left behind later points of the wanted data than `before`.
+    has_spared_run: bool,
     /// A description of how the new data differs from the old.
     difference: String,
 }
@@ -44,8 +46,7 @@ impl Lineage {
 
     /// Returns whether that replacement is so recent that a restore comes before any repair.
     pub(crate) fn has_fresh_wipe(&self) -> bool {
-        let is_fresh = long_run(self.points_on(self.current_line())).is_none();
-        is_fresh && self.unaccepted_replacement().is_some()
+        !self.has_run_long(self.current_line()) && self.unaccepted_replacement().is_some()
     }
 
     /// Returns the replacement that brought in this point's etcd, or else the current one, if that
@@ -91,6 +92,7 @@ impl Lineage {
             is_accepted: self.lines[line].is_accepted,
             is_on_new_volumes,
             has_rival: Branch::new(self, line, None).rival().is_some(),
+            has_spared_run: self.spared_run.is_some(),
             difference: describe_differences(old, new),
         })
     }
@@ -156,14 +158,14 @@ impl DataReplacement {
             links::EMPTY_OR_STALE_ETCD
         ]);
         // Otherwise the plan searches for the point, or asks.
-        let is_known = !self.has_rival && self.unverified.is_empty();
+        let is_known = !self.has_rival && !self.has_spared_run && self.unverified.is_empty();
         // The source of a failover may have gone on, and so have a better copy.
         let is_certain = is_known && self.copied_from.is_none();
         let region = self.copied_from.as_ref().filter(|_| is_known);
         let plan = Event {
             recovery_point: is_certain.then(|| before.to_string()),
             source_region: region.map(Region::to_string),
-            replace: Some(true),
+            replace: (!self.has_rival).then_some(true),
             ..etcd_cluster.event(Mode::Plan)
         };
         let purpose = if self.has_rival {

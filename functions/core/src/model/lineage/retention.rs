@@ -116,7 +116,8 @@ impl Lineage {
             };
             point.position.is_some() && Branch::new(self, parent, None).restored_copy().is_some()
         });
-        kept.extend(first_verified.map(|(slot, _)| (*slot, KeepReason::ReplacementData)));
+        let first_verified = first_verified.map(|(slot, _)| *slot);
+        kept.extend(first_verified.map(|slot| (slot, KeepReason::ReplacementData)));
         for series in self.verified_series(points) {
             let mut last_kept = None;
             for (slot, point) in series {
@@ -127,7 +128,7 @@ impl Lineage {
                         KeepReason::ReplacementVolume
                     };
                     kept.push((slot, reason));
-                } else if !is_kept(slot) {
+                } else if !is_kept(slot) && Some(slot) != first_verified {
                     continue;
                 }
                 last_kept = Some(point);

@@ -17,7 +17,7 @@ use super::{Line, LineId, Lineage, Origin};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::point::deletion::{split_by_cluster, starts_new_cluster};
+use crate::model::point::deletion::{accepted_at, split_by_cluster, starts_new_cluster};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
 use crate::model::recovery::record::RecoveryRecord;
@@ -93,11 +93,7 @@ impl Lineage {
         let switches = find_switches(id, points, sources, &live, needed);
         let mut switches = switches.into_iter().peekable();
         let own_count = points.len() - sources.deleted_points;
-        // In a standby, kops creates blank volumes for a failover. They are no new cluster until an
-        // etcd has run on them.
-        let mut own_snapshots = points[..own_count].iter().flat_map(|it| &it.snapshots);
-        let is_recreated = sources.deleted_points > 0
-            && (sources.copies.is_empty() || own_snapshots.any(|it| it.position().is_some()));
+        let is_recreated = is_recreated(points, sources);
         // A delayed scheduled backup can have started after a manual one with a later slot.
         let mut oldest_first: Vec<_> = points.iter().enumerate().rev().collect();
         oldest_first.sort_by_cached_key(|(_, point)| point.started());
@@ -126,6 +122,23 @@ impl Lineage {
     }
 }
 
+/// Returns whether a new cluster has taken the place of a deleted one with the same name.
+fn is_recreated(points: &[RecoveryPoint], sources: LineageSources<'_>) -> bool {
+    let (own, deleted) = points.split_at(points.len() - sources.deleted_points);
+    let Some(last_deleted) = deleted.first() else {
+        return false;
+    };
+    let mut own_snapshots = own.iter().flat_map(|point| &point.snapshots);
+    // In a standby, kops creates blank volumes for a failover. They are no new cluster until an etcd
+    // has run on them.
+    if !sources.copies.is_empty() {
+        return own_snapshots.any(|it| it.position().is_some());
+    }
+    // Only usable points are copied, so a gap between copies may be an outage with blank volumes.
+    let has_other_evidence = !sources.members.is_empty() || accepted_at(last_deleted).is_some();
+    has_other_evidence || own_snapshots.any(|it| !it.is_corrupt())
+}
+
 /// Returns the members' volumes. A member that has several uses the attached one.
 fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<&'a Volume> {
     let has_attached = |member: &Member| {
@@ -149,6 +162,7 @@ impl<'a> Tracer<'a> {
                 is_intact: false,
                 is_attached: false,
                 copy_times: BTreeMap::new(),
+                spared_run: None,
             },
             points,
             sources,
@@ -232,6 +246,7 @@ impl<'a> Tracer<'a> {
         if let Some(root) = self.lineage.branch(None).restored_root() {
             self.lineage.lines[root].is_chosen = true;
         }
+        self.lineage.spared_run = self.lineage.find_spared_run();
         self.lineage
     }
 

@@ -1,6 +1,8 @@
 //! Refuses automatic selection when the newest recovery point may not have the data that the
 //! operator wants. The operator must then specify a time.
 
+use std::collections::BTreeMap;
+
 use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
@@ -8,10 +10,12 @@ use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use jiff::Timestamp;
 
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
+use crate::model::catalog::{Answer, AnswerKind};
 use crate::model::ec2::commands;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::replacement::DataReplacement;
@@ -27,6 +31,8 @@ struct ReplacedData<'a> {
     replacement: DataReplacement,
     /// The newest point with the new data.
     newest: Slot,
+    /// The best point of each new etcd that ran for over a day, and of what late undos left behind.
+    answers: Vec<Answer>,
 }
 
 /// Refuses if the data on the members' current volumes recently replaced different data.
@@ -65,6 +71,7 @@ pub(super) fn ensure_data_not_replaced(
             replaced.push(ReplacedData {
                 replacement,
                 newest: newest.slot,
+                answers: others.data(proposer.now).other_answers(),
                 points: others,
             });
         }
@@ -83,7 +90,12 @@ pub(super) fn ensure_data_not_replaced(
             None => questions.push(vec![data]),
         }
     }
-    refuse_if_any(questions.iter().filter_map(|it| question(it)).collect())
+    refuse_if_any(
+        questions
+            .iter()
+            .filter_map(|it| question(it, proposer.now))
+            .collect(),
+    )
 }
 
 /// Reads what it takes to tell whether the data was replaced before `point`, and when.
@@ -112,7 +124,7 @@ fn find_replacement(
 }
 
 /// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
-fn question(group: &[ReplacedData<'_>]) -> Option<Refusal> {
+fn question(group: &[ReplacedData<'_>], now: Timestamp) -> Option<Refusal> {
     let before = group.iter().map(|it| it.replacement.before).max()?;
     let after = group.iter().map(|it| it.replacement.after).min()?;
     let newest = group.iter().map(|it| it.newest).max()?;
@@ -124,6 +136,15 @@ fn question(group: &[ReplacedData<'_>]) -> Option<Refusal> {
         replace: true,
         ..commands::recover(cluster)
     };
+    let mut earlier_answers = Text::default();
+    for (slot, kind) in answers_between(group).into_iter().rev() {
+        let data = if kind == AnswerKind::LeftBehind {
+            "the writes that an undo left behind, which end at"
+        } else {
+            "an earlier new etcd, which ran until"
+        };
+        earlier_answers.push(text![". For {data} {slot}, ", roll_back_to(slot)]);
+    }
     let message = text![
         "the data of ",
         format_list(&names),
@@ -138,10 +159,26 @@ fn question(group: &[ReplacedData<'_>]) -> Option<Refusal> {
         " must specify which data you want. ",
         "For the newest point, which has the new data, ",
         roll_back_to(newest),
+        earlier_answers,
         ". For the last point before the change, ",
         roll_back_to(before),
     ];
-    Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message))
+    let copies = group.first()?.points.copies_warning(None, now);
+    Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(copies.map(|it| it.message)))
+}
+
+/// Returns the answers other than the newest point and the last one before the change.
+fn answers_between(group: &[ReplacedData<'_>]) -> BTreeMap<Slot, AnswerKind> {
+    let mut answers = BTreeMap::new();
+    for data in group {
+        for answer in &data.answers {
+            let is_newest = (answer.since..=answer.time).contains(&data.newest.time());
+            if !is_newest || answer.kind == AnswerKind::LeftBehind {
+                answers.insert(Slot::at(answer.time), answer.kind);
+            }
+        }
+    }
+    answers
 }
 
 fn accept_data_advice(data: &ReplacedData<'_>) -> Text {

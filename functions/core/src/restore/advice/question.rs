@@ -1,30 +1,31 @@
-//! Asks whether the operator wants a new etcd's data, or the data that it replaced. Whatever wipes
-//! one etcd cluster usually wipes all, so one question covers those replaced in the same interval.
+//! Asks whether the operator wants a new etcd's data, or data that it replaced. Whatever wipes one
+//! etcd cluster usually wipes all, so one question covers those replaced in the same interval.
+
+use std::ops::Range;
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
+use jiff::Timestamp;
 
 use super::offer::Advisor;
 use super::other_clusters::RestoreChoice;
-use crate::model::catalog::{DataCatalog, DataRequest, Recommendation};
+use crate::model::catalog::{Answer, AnswerKind, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::advice::{accept_data, verify_event};
 use crate::restore::evidence::EtcdClusterEvidence;
 
-/// One etcd cluster's two kinds of data.
+/// The data of one etcd cluster between which the operator must choose.
 pub(crate) struct Question {
     etcd_cluster: EtcdClusterId,
-    /// The last point with the replaced data.
-    old: Slot,
-    first_new: Slot,
-    last_new: Slot,
-    /// Whether the new etcd needs no restore.
+    /// Newest first.
+    answers: Vec<Answer>,
+    /// Whether the last new etcd needs no restore.
     is_intact: bool,
-    /// The options of either answer.
+    /// The options of every answer.
     plan: Event,
 }
 
@@ -47,19 +48,16 @@ impl Question {
         best: &Recommendation<'_>,
         plan: Event,
     ) -> Option<Self> {
-        let rival = best.rival?;
         Some(Self {
             etcd_cluster: id.clone(),
-            old: Slot::at(best.entry.time),
-            first_new: rival.first,
-            last_new: Slot::at(rival.best),
+            answers: best.rival.as_ref()?.answers.clone(),
             is_intact: catalog.lineage.has_intact_rival(),
             plan,
         })
     }
 
-    /// Words the question, unless another etcd cluster must be verified first. The first step has both
-    /// times, and the second both events.
+    /// Words the question, unless another etcd cluster must be verified first. The first step has
+    /// the times, and the second the events.
     pub(super) fn ask(self, choice: &RestoreChoice<'_>) -> Text {
         let wanted = DataRequest {
             limit: choice.advisor.wanted.limit,
@@ -83,7 +81,7 @@ impl Question {
                 ..id.event(Mode::Plan)
             };
             let question = Question::new(id, catalog, &best, plan);
-            all.extend(question.filter(|it| it.old < self.first_new && self.old < it.first_new));
+            all.extend(question.filter(|it| it.has_same_cause(&self)));
         }
         all.insert(0, self);
         describe(&all, choice.parts)
@@ -116,9 +114,35 @@ impl Question {
         ]
     }
 
-    fn answer(&self, slot: Slot) -> Event {
+    /// Returns whether both etcd clusters may first have been replaced at the same time.
+    fn has_same_cause(&self, other: &Self) -> bool {
+        let intervals = self.first_replacement().zip(other.first_replacement());
+        intervals.is_some_and(|(own, other)| own.start < other.end && other.start < own.end)
+    }
+
+    fn first_replacement(&self) -> Option<Range<Timestamp>> {
+        let (oldest, later) = self.answers.split_last()?;
+        Some(oldest.time..later.iter().map(|answer| answer.since).min()?)
+    }
+
+    /// Returns the answer of the same kind that ran at the same time as another etcd cluster's.
+    fn counterpart(&self, other: &Answer) -> Option<&Answer> {
+        let mut answers = self.answers.iter();
+        answers.find(|own| {
+            own.kind == other.kind && own.since <= other.time && other.since <= own.time
+        })
+    }
+
+    /// Returns whether the volumes already hold this answer's data.
+    fn is_in_place(&self, answer: &Answer) -> bool {
+        let mut answers = self.answers.iter();
+        let last_etcd = answers.find(|it| it.kind == AnswerKind::NewEtcd);
+        self.is_intact && last_etcd.is_some_and(|last| last.time == answer.time)
+    }
+
+    fn event(&self, answer: &Answer) -> Event {
         Event {
-            at: Some(slot.to_string()),
+            at: Some(Slot::at(answer.time).to_string()),
             ..self.plan.clone()
         }
     }
@@ -127,7 +151,6 @@ impl Question {
 /// The first question is about the request's own etcd cluster.
 fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     let (own, others) = (&all[0], &all[1..]);
-    let (old, new) = (own.old, own.last_new);
     let mut subject = Text::default();
     if !others.is_empty() || !parts.is_empty() {
         subject = text![
@@ -135,38 +158,56 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
             etcd_clusters(all.iter().map(|it| &it.etcd_cluster.name))
         ];
     }
-    let old_data = own
-        .answer(old)
-        .with_parts(others.iter().map(|it| it.answer(it.old)));
-    let needs_new_data = |it: &&Question| !it.is_intact || parts.contains(&it.etcd_cluster);
-    let joining = others.iter().filter(needs_new_data);
-    let new_data = own
-        .answer(new)
-        .with_parts(joining.map(|it| it.answer(it.last_new)));
-    let mut answers = Text::default();
+    let mut options = Vec::new();
+    for answer in &own.answers {
+        let joining = others.iter().filter_map(|other| {
+            let counterpart = other.counterpart(answer)?;
+            let is_needed = !other.is_in_place(counterpart) || parts.contains(&other.etcd_cluster);
+            is_needed.then(|| other.event(counterpart))
+        });
+        let time = Slot::at(answer.time).readable();
+        let event = own.event(answer).with_parts(joining);
+        options.push(text!["For the data until {time}, ", Remedy::send(event)]);
+    }
     for intact in all.iter().filter(|it| it.is_intact) {
         let id = &intact.etcd_cluster;
-        answers.push(text![
+        options.push(text![
             format!(
-                "To keep the new data of {} without a restore, ",
+                "To keep the current data of {} without a restore, ",
                 etcd_clusters([&id.name])
             ),
-            accept_data(id),
-            ". "
+            accept_data(id)
         ]);
     }
-    answers.push(text![
-        "For the new etcd's data, ",
-        Remedy::send(new_data),
-        ". For the earlier data, ",
-        Remedy::send(old_data)
-    ]);
-    let (old, new) = (old.readable(), new.readable());
     let question = text![
         "Decide which data you want",
         subject,
-        ": a new etcd that nobody accepted ran until {new}, and the data that it replaced ends at \
-         {old}"
+        ": ",
+        describe_times(&own.answers)
     ];
-    Text::from_steps([question, answers])
+    Text::from_steps([question, Text::join(options, ". ")])
+}
+
+/// Says where each answer's data ends. Only the operator can tell from that which one is empty.
+fn describe_times(answers: &[Answer]) -> String {
+    let mut clauses = Vec::new();
+    let mut new_etcds = 0;
+    for (index, answer) in answers.iter().enumerate() {
+        let clause = match answer.kind {
+            AnswerKind::NewEtcd if new_etcds == 0 => "a new etcd that nobody accepted ran until",
+            AnswerKind::NewEtcd => "an earlier one ran until",
+            AnswerKind::LeftBehind => "an undo left behind writes up to",
+            AnswerKind::Replaced if index == 1 => "the data that it replaced ends at",
+            AnswerKind::Replaced => "the data before them ends at",
+        };
+        new_etcds += usize::from(answer.kind == AnswerKind::NewEtcd);
+        let conjunction = if index + 1 == answers.len() {
+            "and "
+        } else {
+            ""
+        };
+        let time = Slot::at(answer.time).readable();
+        clauses.push(format!("{conjunction}{clause} {time}"));
+    }
+    clauses.join(", ")
 }

@@ -77,6 +77,9 @@ pub(super) fn describe(
         }
     }
     sentences.extend(describe_wanted(situation, selection, time));
+    if situation.request.apply.is_none() && selection.slot.is_some() {
+        sentences.extend(describe_lost_restore(situation));
+    }
     if !sentences.is_empty() {
         return Some(format!("{}.", Text::join(sentences, ". ").as_str()));
     }
@@ -119,16 +122,26 @@ fn describe_wanted(
         let continuity = entry.continuity(&catalog.lineage.branch(None));
         entry.is_within(limit) && matches!(continuity, Continuity::Unproven(_))
     };
-    let in_doubt = catalog.newer_than(time).find(is_in_doubt);
+    // Data from another branch may lack the writes of earlier points too.
+    let last_good = catalog.best_of_today(limit).first().map(|best| best.time);
+    let known_until = if is_elsewhere {
+        last_good.unwrap_or(Timestamp::MIN).min(time)
+    } else {
+        time
+    };
+    let in_doubt = catalog.newer_than(known_until).find(is_in_doubt);
     if let Some(entry) = in_doubt.filter(|it| newest.is_none_or(|newest| newest.time != it.time)) {
         let slot = format_utc(entry.time);
         sentences.push(text![
             "The unverified points up to {slot} may have later writes"
         ]);
     }
+    let is_unusable = selection
+        .entry(catalog)
+        .is_some_and(|entry| matches!(entry.need, DataNeed::Quorum | DataNeed::Corrupt));
     let mut of_today = catalog.best_of_today(limit).into_iter();
     if let Some(copy) = catalog.lineage.branch(None).restored_copy()
-        && (is_elsewhere || copy.slot.time() > time)
+        && (is_elsewhere || is_unusable || copy.slot.time() > time)
         && !of_today.any(|best| best.need == DataNeed::Nothing)
     {
         sentences.push(text![
@@ -166,7 +179,6 @@ pub(super) fn warnings(
         warnings.extend(late_undo_warnings(situation, selection));
         warnings.extend(skipped_etcd_warning(situation, selection));
         if let Some(slot) = selection.slot {
-            warnings.extend(lost_restore_warning(situation));
             warnings.extend(lost_survivor_warning(
                 points,
                 slot,
@@ -235,9 +247,9 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
     (!branch.continuity(slot).is_wanted()).then(|| id.warning(WarningType::DataReplaced, message))
 }
 
-/// Warns if the last restore's volumes were lost before any backup. Only they recorded which point
+/// Says if the last restore's volumes were lost before any backup. Only they recorded which point
 /// it restored.
-fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
+fn describe_lost_restore(situation: &Situation<'_>) -> Option<Text> {
     let (own, volumes) = (&situation.evidence.own, &situation.observed.volumes);
     let id = &own.health.etcd_cluster;
     if situation.catalog().live_data == LiveData::Continues {
@@ -266,11 +278,10 @@ fn lost_restore_warning(situation: &Situation<'_>) -> Option<Warning> {
         .filter_map(Volume::retired_at)
         .find(|retired_at| retired_at.time() >= best.time)?
         .readable();
-    let message = format!(
-        "the volumes of the restore at {retired_at} were lost before any backup, so nothing shows \
-         which point it used. If it discarded data on purpose, select that point"
-    );
-    Some(id.warning(WarningType::DataReplaced, message))
+    Some(text![
+        "The volumes of the restore at {retired_at} were lost before any backup. If it discarded \
+         data on purpose, select its point"
+    ])
 }
 
 /// Lists the newer data within the time limit, unless the operator chose to go back further.
