@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::Need;
-use etcd_backup_contract::warning::WarningType;
 
 use super::History;
 use super::operator::{Way, plan_events};
@@ -341,12 +340,8 @@ fn plan_warns_of_a_lost_restore_whose_only_backup_had_a_duplicate() {
     let mut lost = history(1, &steps);
     assert!(lost.take(Lose(Members::All)));
     let (rollback, _) = lost.first_event(Way::Rollback).unwrap();
-    let warnings = lost.converse(rollback.into()).plan.unwrap().warnings;
-    assert!(
-        warnings
-            .iter()
-            .any(|it| it.kind == WarningType::DataReplaced)
-    );
+    let summaries = lost.converse(rollback.into()).summaries;
+    assert!(summaries.contains("lost before any backup"), "{summaries}");
 }
 
 #[test]

@@ -8,7 +8,6 @@ use etcd_backup_contract::advice::{self, Request, Text};
 use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::restore::RestoreResult;
 use etcd_backup_contract::status::Need;
-use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use super::History;
@@ -31,10 +30,8 @@ pub(super) fn violation(kind: Fault, conversation: &Conversation) -> Violation {
         kind,
         details: conversation.transcript.join("\n"),
         is_warned: conversation
-            .plan
-            .iter()
-            .flat_map(|plan| &plan.warnings)
-            .any(|warning| warning.kind == WarningType::DataReplaced),
+            .summaries
+            .contains("were lost before any backup"),
         ..Violation::default()
     }
 }
@@ -121,7 +118,7 @@ impl History {
     }
 
     /// Returns the point within the limit that has the most wanted writes, and no others.
-    fn best_point(&self, limit: Option<Timestamp>) -> Option<UsablePoint> {
+    pub(super) fn best_point(&self, limit: Option<Timestamp>) -> Option<UsablePoint> {
         let mut points = self.usable_points_and_copies();
         points.retain(|point| {
             limit.is_none_or(|limit| point.started <= limit)
@@ -130,19 +127,6 @@ impl History {
         points
             .into_iter()
             .max_by_key(|point| (point.last_write, !point.is_pending))
-    }
-
-    /// Returns whether an etcd without the wanted data has points that are more than a day apart.
-    fn has_long_unaccepted_etcd(&self) -> bool {
-        let mut points = self.usable_points_and_copies();
-        points.retain(|point| !self.ledger.kept.wanted.contains(&point.last_write));
-        points.iter().any(|last| {
-            let log = self.log(Some(last.last_write));
-            points.iter().any(|first| {
-                log.contains(&first.last_write)
-                    && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
-            })
-        })
     }
 
     /// Checks guarantees 1 and 2.
@@ -189,15 +173,16 @@ impl History {
         let is_of_new_etcd = |it: UsablePoint| self.ledger.kept.unaccepted.contains(&it.last_write);
         let names_new_etcd =
             way == Way::NewestSnapshot && self.usable_points().pop().is_some_and(is_of_new_etcd);
-        if (limit.is_none() || names_new_etcd) && self.skips_long_unaccepted_etcd(&restored, limit)
+        if (limit.is_none() || names_new_etcd)
+            && !self.points_of_long_etcds(limit).is_empty()
+            && restored.is_disjoint(&self.ledger.kept.unaccepted)
         {
             kinds.push(Fault::NoQuestion);
         }
         // A source goes on taking snapshots after a failover. The operator may name one, or a time
         // for which there is no copy.
-        let mut warnings = plan.warnings.iter();
         let is_named_despite_warning =
-            limit.is_some() && warnings.any(|warning| warning.kind == WarningType::OtherHistory);
+            limit.is_some() && conversation.summaries.contains("Two regions have data");
         if !restored.is_subset(&self.permitted_writes(limit)) && !is_named_despite_warning {
             kinds.push(Fault::DiscardedWrites);
         }
@@ -226,65 +211,6 @@ impl History {
             self.last_wanted(point.last_write) >= Some(best.last_write)
                 && conversation.summaries.contains(&format_utc(point.slot))
         })
-    }
-
-    /// Returns whether a new etcd has had points for more than a day since the wanted data ended.
-    fn skips_long_unaccepted_etcd(&self, restored: &Writes, limit: Option<Timestamp>) -> bool {
-        let unaccepted = &self.ledger.kept.unaccepted;
-        let wanted_until = self.best_point(None).map(|best| best.slot);
-        let mut points = self.usable_points();
-        points.retain(|point| {
-            unaccepted.contains(&point.last_write)
-                && Some(point.slot) > wanted_until
-                && limit.is_none_or(|limit| point.started <= limit)
-        });
-        let is_long = |last: &UsablePoint| {
-            let log = self.log(Some(last.last_write));
-            points.iter().any(|first| {
-                log.contains(&first.last_write)
-                    && last.slot.duration_since(first.slot).as_secs() > SECONDS_PER_DAY
-            })
-        };
-        let mut verified = points.iter().filter(|point| point.is_verified);
-        verified.any(is_long) && restored.is_disjoint(unaccepted)
-    }
-
-    /// Checks that a question is needed, and that its answers lead to the newest data of each etcd.
-    fn check_question(
-        &self,
-        conversation: &Conversation,
-        limit: Option<Timestamp>,
-    ) -> Option<Fault> {
-        if !self.has_long_unaccepted_etcd() {
-            return Some(Fault::NeedlessQuestion);
-        }
-        // Untagged volumes have more than either answer, and the plans say so.
-        if !self.leftovers.lost_tags.is_empty() {
-            return None;
-        }
-        let answers = self.answers(conversation);
-        let restored = answers.iter().map(|answer| {
-            let plans = self.offered_plans(answer);
-            Some(self.restored_writes(plans.first()?))
-        });
-        let [Some(new), Some(old)] = &restored.collect::<Vec<_>>()[..] else {
-            return Some(Fault::NoAnswer);
-        };
-        let unaccepted = &self.ledger.ever_unaccepted;
-        let has_later_point = self.usable_points_and_copies().iter().any(|point| {
-            let log = self.log(Some(point.last_write));
-            point.is_verified
-                && limit.is_none_or(|limit| point.started <= limit)
-                && self.ledger.kept.unaccepted.contains(&point.last_write)
-                && log.len() > new.len()
-                && log.is_superset(new)
-        });
-        let has_new_data = new != old && !new.is_disjoint(unaccepted) && !has_later_point;
-        let best = self
-            .best_point(None)
-            .filter(|it| it.is_verified && limit.is_none());
-        let has_old_data = best.is_none_or(|best| old.contains(&best.last_write));
-        (!has_new_data || !has_old_data).then_some(Fault::WrongAnswer)
     }
 
     /// Checks that etcd has run here, that the copies differ or cannot be linked to its data, and that
@@ -336,7 +262,7 @@ impl History {
 
     /// Returns the writes that nobody has discarded, or that were live at the requested time.
     fn permitted_writes(&self, limit: Option<Timestamp>) -> Writes {
-        let mut permitted = self.ledger.undiscarded();
+        let mut permitted = &self.ledger.undiscarded() | &self.spared_writes();
         if let Some(limit) = limit {
             // The writes of the step during which that time lies, and those before it.
             let next = self.moments.partition_point(|(time, _)| *time < limit);
@@ -383,7 +309,10 @@ impl History {
         let step = self.steps.last()?;
         let newest = self.usable_points().pop()?;
         let is_fresh = self.life.period.slot(self.life.sim.now).time() == newest.slot;
-        let has_verified = matches!(step, Step::BackUp(Backup::Verified) | Step::Wait(_));
+        let has_verified = matches!(
+            step,
+            Step::BackUp(Backup::Verified) | Step::Wait(_) | Step::RunNewEtcd
+        );
         (has_verified && is_fresh && newest.is_verified).then_some(newest)
     }
 

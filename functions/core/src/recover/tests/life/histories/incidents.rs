@@ -130,6 +130,13 @@ impl History {
         self.start_new_etcd(ids)
     }
 
+    pub(super) fn run_new_etcd(&mut self) -> Option<()> {
+        self.wipe(Ids::New)
+            .or_else(|| self.start_on_blank_volumes(Ids::New))?;
+        self.settle();
+        self.wait(2)
+    }
+
     /// Starts an empty etcd on all of the members' volumes.
     fn start_new_etcd(&mut self, ids: Ids) -> Option<()> {
         let last_write_made = self.life.etcds().last_writes["main"];

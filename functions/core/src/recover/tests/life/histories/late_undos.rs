@@ -73,6 +73,37 @@ impl History {
         (is_recent && is_left && undo.is_in_this_region).then_some(undo)
     }
 
+    /// Returns the last of this region's verified points that a late undo has left behind.
+    pub(super) fn last_point_left_behind(&self) -> Option<UsablePoint> {
+        let undo = self.open_late_undo()?;
+        let last = undo.left.last()?;
+        let mut points = self.usable_points().into_iter();
+        points.find(|point| point.slot == *last && point.is_verified)
+    }
+
+    /// Returns the writes that a late undo has left behind, if a new etcd has run since, and no point
+    /// has more of the wanted data than they do.
+    pub(super) fn spared_writes(&self) -> Writes {
+        let Some(undo) = self.open_late_undo() else {
+            return Writes::new();
+        };
+        let mut spared = Writes::new();
+        let points = self.usable_points_and_copies();
+        let mut with_wanted_data = points
+            .iter()
+            .map(|point| point.last_write)
+            .collect::<Writes>();
+        with_wanted_data.retain(|write| self.ledger.kept.wanted.contains(write));
+        if !self.ledger.kept.unaccepted.is_empty() {
+            let logs = undo.writes.iter().map(|write| self.log(Some(*write)));
+            spared.extend(
+                logs.filter(|log| log.is_superset(&with_wanted_data))
+                    .flatten(),
+            );
+        }
+        spared
+    }
+
     pub(super) fn is_about_late_undo(&self, alarm: &DataReplaced) -> bool {
         let mut undos = self.ledger.late_undos.iter();
         undos.any(|undo| undo.is_subject_of(alarm))

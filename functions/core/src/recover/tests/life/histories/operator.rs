@@ -1,7 +1,11 @@
-//! An operator who asks in one way, and then sends whatever event each summary names.
+//! An operator who asks in one way, and then sends whatever event each summary names. They read no
+//! `warnings`.
+
+use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::error::RefusalKind;
+use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
 use etcd_backup_contract::warning::WarningType;
 use jiff::{SignedDuration, Timestamp};
@@ -38,6 +42,7 @@ pub(super) enum Way {
 pub(super) struct Conversation {
     pub transcript: Vec<String>,
     pub summaries: String,
+    last_summary: String,
     /// The plan whose `apply` the last summary names.
     pub plan: Option<RestoreResult>,
     /// The events between which the last summary leaves the choice.
@@ -49,6 +54,24 @@ pub(super) struct Conversation {
 impl Conversation {
     pub(super) fn offers_two_regions(&self) -> bool {
         matches!(&self.options[..], [first, second] if first.source_region != second.source_region)
+    }
+
+    /// Returns the answers whose times the question states, each under its time.
+    pub(super) fn answers_by_time(&self) -> BTreeMap<Timestamp, &Event> {
+        let mut answers = BTreeMap::new();
+        for option in &self.options {
+            if let Some(time) = option.at.as_ref().and_then(|at| at.parse().ok())
+                && self.last_summary.contains(&format_utc(time))
+            {
+                answers.insert(time, option);
+            }
+        }
+        answers
+    }
+
+    /// Answers a question between etcds with the data from before all new ones.
+    pub(super) fn earliest_answer(&self) -> Option<Event> {
+        self.answers_by_time().into_values().next().cloned()
     }
 
     pub(super) fn point(&self) -> Option<Timestamp> {
@@ -121,7 +144,7 @@ impl ClusterLifecycle {
             return event.clone();
         }
         let mut conversation = self.converse(event.clone().into());
-        if let Some(earlier) = conversation.options.pop() {
+        if let Some(earlier) = conversation.earliest_answer() {
             conversation = self.converse(earlier.into());
         }
         let apply = conversation
@@ -157,6 +180,7 @@ impl ClusterLifecycle {
             };
             conversation.transcript.push(format!("    {said}"));
             conversation.summaries.push_str(&said);
+            conversation.last_summary = said;
             next = match outcome {
                 Ok(reply) => self.read(reply, &mut conversation),
                 Err(error) => only_request(&error.message, &mut conversation),

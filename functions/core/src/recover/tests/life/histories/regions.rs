@@ -91,8 +91,11 @@ impl History {
         self.life.update_cluster();
         self.set_node_count(0);
         let mut conversation = self.life.converse(Event::default().into());
-        if let Some(copies) = conversation.options.last() {
-            conversation = self.life.converse(copies.clone().into());
+        if conversation.offers_two_regions() {
+            conversation = self.life.converse(conversation.options.pop()?.into());
+        }
+        if let Some(answer) = conversation.earliest_answer() {
+            conversation = self.life.converse(answer.into());
         }
         let apply = conversation.plan?.apply?;
         let undo = self.life.invoke_restore(&apply).unwrap().result?.undo;

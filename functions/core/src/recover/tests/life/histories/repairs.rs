@@ -2,9 +2,10 @@
 
 use etcd_backup_contract::backup::Event as BackupEvent;
 use etcd_backup_contract::point::Verdict;
+use etcd_backup_contract::restore::RestoreResult;
 
 use super::History;
-use super::operator::Way;
+use super::operator::{Conversation, Way};
 use super::regions::OTHER_REGION;
 use super::steps::Recovery;
 use super::storage::{is_tagged, slot};
@@ -79,17 +80,30 @@ impl History {
             self.life.invoke_restore(&event).ok()?.result
         } else {
             let conversation = self.life.converse(event.into());
-            let mut options = conversation.options.iter();
-            match options.rfind(|it| it.source_region.as_deref() != Some(OTHER_REGION)) {
-                Some(option) => self.life.converse(option.clone().into()).plan,
-                None => conversation.plan,
-            }
+            self.choose_own_earliest_data(conversation)
         };
         let applied = self.life.invoke_restore(&plan?.apply?).unwrap().result?;
         self.life.detach_volumes();
         self.leftovers.undo_events.push(applied.undo);
         self.record_restore();
         Some(())
+    }
+
+    /// Answers each question with this region's data, from before any new etcd.
+    fn choose_own_earliest_data(&mut self, conversation: Conversation) -> Option<RestoreResult> {
+        let answer = if conversation.offers_two_regions() {
+            let mut options = conversation.options.iter();
+            options
+                .find(|it| it.source_region.as_deref() != Some(OTHER_REGION))
+                .cloned()
+        } else {
+            conversation.earliest_answer()
+        };
+        let Some(answer) = answer else {
+            return conversation.plan;
+        };
+        let answered = self.life.converse(answer.into());
+        self.choose_own_earliest_data(answered)
     }
 
     pub(super) fn recover(&mut self, recovery: Recovery) -> Option<()> {

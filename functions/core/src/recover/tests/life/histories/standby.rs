@@ -157,10 +157,11 @@ impl History {
         let [(Metric::CopyAge, age), _] = self.plan_copy(false).metrics() else {
             panic!("the first metric should be the age");
         };
-        let is_measured = (now.duration_since(point).as_secs_f64() - age).abs() < MAX_START_DELAY
-            && life.status().copies[0].verified == Some(point)
-            && checked == Some(point);
-        (!is_measured).then_some(Fault::FalseHealth)
+        if life.status().copies[0].verified != Some(point) || checked != Some(point) {
+            return Some(Fault::FalseHealth);
+        }
+        let error = now.duration_since(point).as_secs_f64() - age;
+        (error.abs() >= MAX_START_DELAY).then_some(Fault::FalseAge)
     }
 
     fn check_deleted_cluster_is_quiet(&mut self) -> Vec<Violation> {

@@ -27,6 +27,8 @@ pub(super) enum Step {
     /// A second, blank volume gets member a's tags, or is deleted again.
     ToggleDuplicate,
     Wipe(Ids),
+    /// A new etcd starts, on blank volumes if the old ones are gone, and runs for two days.
+    RunNewEtcd,
     /// Member b starts an etcd of its own.
     Secede,
     /// The operator moves the data back from etcd-manager's trashcan.
@@ -113,7 +115,7 @@ impl Step {
         Self::BackUp(Backup::Pending),
     ];
 
-    pub(super) const INCIDENTS_AND_REPAIRS: [Self; 34] = [
+    pub(super) const INCIDENTS_AND_REPAIRS: [Self; 35] = [
         Self::Wait(2),
         Self::Wait(36),
         Self::Lose(Members::B),
@@ -130,6 +132,7 @@ impl Step {
         Self::ToggleDuplicate,
         Self::Wipe(Ids::New),
         Self::Wipe(Ids::Same),
+        Self::RunNewEtcd,
         Self::Secede,
         Self::MoveDataBack,
         Self::RestoreFromStore,
@@ -201,6 +204,7 @@ impl History {
             Step::StartOnBlankVolumes(ids) => self.start_on_blank_volumes(ids),
             Step::ToggleDuplicate => self.toggle_duplicate(),
             Step::Wipe(ids) => self.wipe(ids),
+            Step::RunNewEtcd => self.run_new_etcd(),
             Step::Secede => self.secede(),
             Step::MoveDataBack => self.move_data_back(),
             Step::RestoreFromStore => self.restore_from_store(),

@@ -10,6 +10,7 @@ use super::storage::{Switch, UsablePoint, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::ids::VolumeId;
 use crate::model::ec2::tags;
+use crate::model::point::deletion::ASSUME_DELETED_AFTER;
 use crate::model::snapshot::Snapshot;
 use crate::recover::tests::life::etcds::last_write;
 
@@ -53,6 +54,9 @@ pub(super) enum Undecidable {
     /// An etcd started on blank volumes a week or more after the last usable point. Once the
     /// unusable ones are pruned, that is how a deleted and recreated cluster looks.
     LongOutage,
+    /// The source has no volumes, and has taken no snapshot for a week, as after a long failover.
+    /// That is how a cluster looks that was deleted a week ago, whose copies must raise no alarm.
+    AssumedDeleted,
     /// The operator restored a new etcd's point that is still unverified. Until `verify` reads that
     /// point, the etcd may as well have replaced the restored data.
     UnverifiedParent,
@@ -98,6 +102,7 @@ impl Undecidable {
                 violation.is_in_standby
             }
             Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
+            Self::AssumedDeleted => violation.kind == Fault::FalseAge,
             Self::UncopiedSwitch => {
                 let is_unaware = matches!(
                     violation.kind,
@@ -139,6 +144,10 @@ impl Undecidable {
             Self::UnverifiedReturn => matches!(violation.kind, SilentLoss | TwoAnswers),
             Self::CompleteStoreBackup => is_false_report,
             Self::UnverifiedParent => is_false_report || violation.kind == WrongPoint,
+            // Nothing shows any more that the restore has answered the question.
+            Self::LostRestore | Self::UnrecordedSwitch if violation.kind == NeedlessQuestion => {
+                true
+            }
             Self::LostRestore => is_other_data && (violation.is_warned || violation.has_limit),
             Self::UnrecordedSwitch => is_other_data,
             Self::UntraceableVolumes => violation.kind == SilentVolume,
@@ -208,6 +217,7 @@ impl History {
             self.note(Undecidable::SamePosition);
         }
         for (reason, holds) in [
+            (Undecidable::AssumedDeleted, self.looks_deleted()),
             (Undecidable::UnusedRestore, self.has_unused_restore()),
             (Undecidable::MergedEtcds, self.has_merged_etcds()),
             (Undecidable::UnverifiedReturn, self.has_unverified_return()),
@@ -262,6 +272,12 @@ impl History {
         } else if is_uncopied {
             self.note(Undecidable::UncopiedRestore);
         }
+    }
+
+    fn looks_deleted(&self) -> bool {
+        let last = self.own_snapshots().next_back();
+        let age = last.map(|last| self.life.sim.now.duration_since(last.started));
+        self.member_volumes().is_empty() && age >= Some(ASSUME_DELETED_AFTER)
     }
 
     fn has_merged_etcds(&self) -> bool {

@@ -43,8 +43,10 @@ pub(super) enum Fault {
     PrunedDay,
     /// A failover would get less than the source recommended an interval ago.
     StandbyBehind,
-    /// `CopyAge`, the status or the readiness check measures other data than a failover would get.
+    /// The status or the readiness check measures other data than a failover would get.
     FalseHealth,
+    /// `CopyAge` does.
+    FalseAge,
     /// The readiness check passes without planning a failover.
     NotChecked,
     /// A deleted cluster is still copied, reported or offered.
@@ -61,7 +63,7 @@ pub(super) struct Violation {
     pub as_of: Option<Timestamp>,
     /// Whether the operator asked for a time in the past.
     pub has_limit: bool,
-    /// Whether the plan warned that its data may not be the wanted one.
+    /// Whether a summary warned that its data may not be the wanted one.
     pub is_warned: bool,
     pub is_in_standby: bool,
     /// Whether the source has taken no usable backup since its last restore, undo or retagging.

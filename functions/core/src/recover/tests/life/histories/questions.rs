@@ -1,0 +1,109 @@
+//! Checks the question between etcds: that it is asked when it must be, and has every answer.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::restore::Event;
+use jiff::{SignedDuration, Timestamp};
+
+use super::History;
+use super::ledger::Writes;
+use super::operator::Conversation;
+use super::storage::UsablePoint;
+use super::violation::Fault;
+
+const DAY: SignedDuration = SignedDuration::from_hours(24);
+
+impl History {
+    /// Returns those of the points by which their etcd had run for more than a day. Only points
+    /// that `counts` accepts show that it ran, and any other in between shows that it did not.
+    fn after_long_runs(
+        &self,
+        points: &[UsablePoint],
+        counts: impl Fn(&UsablePoint) -> bool,
+    ) -> Vec<UsablePoint> {
+        let mut found = Vec::new();
+        for last in points.iter().filter(|point| counts(point)) {
+            let log = self.log(Some(last.last_write));
+            let is_own = |point: &UsablePoint| counts(point) && log.contains(&point.last_write);
+            let runs = points.windows(2).filter(|pair| pair.iter().all(is_own));
+            let times = runs.map(|pair| pair[1].slot.duration_since(pair[0].slot));
+            if times.sum::<SignedDuration>() > DAY {
+                found.push(last.clone());
+            }
+        }
+        found
+    }
+
+    /// Returns whether an etcd without the wanted data has run for more than a day.
+    fn has_long_unaccepted_etcd(&self) -> bool {
+        let is_unwanted = |it: &UsablePoint| !self.ledger.kept.wanted.contains(&it.last_write);
+        [self.usable_points(), self.usable_copies()]
+            .iter()
+            .any(|points| !self.after_long_runs(points, is_unwanted).is_empty())
+    }
+
+    /// Returns the verified points by which a new etcd had run for more than a day since the wanted
+    /// data ended.
+    pub(super) fn points_of_long_etcds(&self, limit: Option<Timestamp>) -> Vec<UsablePoint> {
+        let wanted_until = self.best_point(None).map(|best| best.slot);
+        let mut points = self.after_long_runs(&self.usable_points(), |point| {
+            self.ledger.kept.unaccepted.contains(&point.last_write)
+                && Some(point.slot) > wanted_until
+                && limit.is_none_or(|limit| point.started <= limit)
+        });
+        points.retain(|point| point.is_verified);
+        points
+    }
+
+    /// Checks that a question is needed, and that its times lead to the newest data of each etcd.
+    pub(super) fn check_question(
+        &self,
+        conversation: &Conversation,
+        limit: Option<Timestamp>,
+    ) -> Option<Fault> {
+        if !self.has_long_unaccepted_etcd() {
+            return Some(Fault::NeedlessQuestion);
+        }
+        let mut answers = BTreeSet::new();
+        for event in conversation.answers_by_time().into_values() {
+            // The plan may rightly advise a repair, or to put tags back, instead of any restore.
+            let rollback = Event {
+                replace: Some(true),
+                ..event.clone()
+            };
+            let plans = self.offered_plans(&self.converse(rollback.into()));
+            let Some(plan) = plans.first() else {
+                return Some(Fault::NoAnswer);
+            };
+            answers.insert(self.restored_writes(plan));
+        }
+        let mut needed = self.points_of_long_etcds(limit);
+        if limit.is_none() {
+            needed.extend(self.best_point(None).filter(|it| it.is_verified));
+            needed.extend(self.last_point_left_behind());
+        }
+        let is_offered =
+            |it: &UsablePoint| answers.iter().any(|data| data.contains(&it.last_write));
+        let unaccepted = &self.ledger.ever_unaccepted;
+        let is_right = answers.len() == conversation.options.len()
+            && needed.iter().all(is_offered)
+            && answers.iter().any(|data| !data.is_disjoint(unaccepted))
+            && !answers.iter().any(|data| self.has_later_point(data, limit));
+        (!is_right).then_some(Fault::WrongAnswer)
+    }
+
+    /// Returns whether the data is a new etcd's, of which a verified point has more writes.
+    fn has_later_point(&self, data: &Writes, limit: Option<Timestamp>) -> bool {
+        let is_new = |write| self.ledger.kept.unaccepted.contains(write);
+        let points = self.usable_points_and_copies();
+        data.last().is_some_and(is_new)
+            && points.iter().any(|point| {
+                let log = self.log(Some(point.last_write));
+                point.is_verified
+                    && limit.is_none_or(|limit| point.started <= limit)
+                    && is_new(&point.last_write)
+                    && log.len() > data.len()
+                    && log.is_superset(data)
+            })
+    }
+}

@@ -1,0 +1,189 @@
+//! Random histories that once broke a guarantee, shrunk, and grouped by their cause.
+
+use super::operator::Way;
+use super::replay::Script;
+use super::steps::Backup::{Pending, Unverified, Verified};
+use super::steps::Outage::{Dark, Planned, Unreachable};
+use super::steps::Step::{
+    BackUp, CallOffFailover, Corrupt, CreateBlankVolumes, EndOutage, FailBack, FailOver, Lose,
+    LoseTags, Recover, Restore, RestoreFromStore, ReturnRetiredVolumes, StartOnBlankVolumes,
+    ToggleDuplicate, Wait, Wipe,
+};
+use super::steps::{Ids, Members, Recovery, Step};
+use super::tally::Tally;
+
+const BACK_UP: Step = BackUp(Verified);
+
+fn fail_back(accepts_deletion: bool) -> Step {
+    FailBack { accepts_deletion }
+}
+
+fn with_standby(members: usize, steps: &[Step]) -> Script {
+    Script {
+        members,
+        first_backups: Verified,
+        has_standby: true,
+        steps: steps.to_vec(),
+    }
+}
+
+impl Script {
+    /// Panics unless every step is possible, and is judged as in a generated history.
+    fn assert_holds(&self) {
+        let (mut history, mut tally) = (self.start(), Tally::default());
+        for &step in &self.steps {
+            assert!(history.take(step), "{step:?} should be possible");
+            let violations = history.check_guarantees();
+            tally.add(&history, violations);
+        }
+        tally.assert_no_violations();
+    }
+}
+
+// After a failover, a region has no valid point of the data that it runs.
+
+#[test]
+fn status_and_notification_agree_if_only_a_duplicate_outlives_a_failover() {
+    with_standby(3, &[FailOver(Dark), ToggleDuplicate, Lose(Members::All)]).assert_holds();
+}
+
+#[test]
+fn untagged_volume_whose_only_point_is_pending_is_named() {
+    let start_empty = StartOnBlankVolumes(Ids::Same);
+    with_standby(
+        1,
+        &[FailOver(Planned), BackUp(Pending), LoseTags, start_empty],
+    )
+    .assert_holds();
+}
+
+#[test]
+fn untagged_volume_is_named_although_a_failback_has_discarded_every_point() {
+    let restore = Restore(Way::Cluster);
+    with_standby(1, &[FailOver(Dark), fail_back(false), restore, LoseTags]).assert_holds();
+}
+
+// A failover, or the cluster's deletion, is applied to a time at which it did not hold.
+
+#[test]
+fn failover_that_left_only_a_point_with_a_duplicate_hides_no_copy() {
+    let steps = [BACK_UP, FailOver(Dark), ToggleDuplicate, fail_back(false)];
+    with_standby(3, &steps).assert_holds();
+}
+
+#[test]
+fn later_restore_does_not_revive_the_copies_that_a_failover_discarded() {
+    let failover = [BACK_UP, Wipe(Ids::New), FailOver(Dark), EndOutage];
+    let rollback = [BACK_UP, Restore(Way::EarlierTime)];
+    with_standby(1, &[&failover[..], &rollback].concat()).assert_holds();
+}
+
+#[test]
+fn restore_of_a_deleted_clusters_point_wins_over_earlier_copies() {
+    let back = [
+        FailOver(Dark),
+        fail_back(true),
+        Restore(Way::NewestSnapshot),
+    ];
+    let again = [FailOver(Planned), Restore(Way::NewestPointAnyway)];
+    with_standby(1, &[&back[..], &again].concat()).assert_holds();
+}
+
+// A long outage looks like a deleted cluster.
+
+#[test]
+fn copy_of_a_blank_volume_after_a_long_outage_hides_no_good_copy() {
+    let outage = |days| {
+        [
+            LoseTags,
+            CreateBlankVolumes,
+            Wait(days),
+            BackUp(Pending),
+            BACK_UP,
+        ]
+    };
+    for days in [10, 36] {
+        with_standby(1, &outage(days)).assert_holds();
+    }
+    let earlier = Restore(Way::EarlierTime);
+    let restores = [Restore(Way::NewestPointAnyway), earlier, earlier];
+    with_standby(1, &[&restores[..], &outage(36)].concat()).assert_holds();
+}
+
+#[test]
+fn status_and_readiness_check_measure_the_copy_of_a_source_that_looks_deleted() {
+    let steps = [
+        FailOver(Dark),
+        Wait(36),
+        CallOffFailover,
+        Lose(Members::All),
+    ];
+    with_standby(1, &steps).assert_holds();
+}
+
+// A response leaves out the other data that the operator may want.
+
+#[test]
+fn plan_of_a_duplicates_snapshot_names_the_copy() {
+    let rollback = Recover(Recovery::ToOldestPoint);
+    with_standby(
+        1,
+        &[rollback, FailOver(Unreachable), ToggleDuplicate, Wait(2)],
+    )
+    .assert_holds();
+}
+
+#[test]
+fn question_of_recover_names_the_copy_that_a_plan_would_choose() {
+    for ids in [Ids::New, Ids::Same] {
+        let failover = [
+            Wipe(ids),
+            Restore(Way::OldestSnapshot),
+            FailOver(Unreachable),
+        ];
+        let wipe = [Wipe(ids), BACK_UP, ToggleDuplicate, BACK_UP, BACK_UP];
+        with_standby(1, &[&failover[..], &wipe].concat()).assert_holds();
+    }
+}
+
+#[test]
+fn plan_of_an_undone_restores_point_names_an_earlier_unverified_one() {
+    let restore = [RestoreFromStore, Restore(Way::OldestSnapshot)];
+    let undo = [BackUp(Unverified), ReturnRetiredVolumes, BACK_UP];
+    let script = Script {
+        members: 1,
+        first_backups: Unverified,
+        has_standby: false,
+        steps: [&restore[..], &undo].concat(),
+    };
+    script.assert_holds();
+}
+
+#[test]
+fn question_between_regions_says_that_a_restore_was_lost() {
+    let failover = [FailOver(Dark), BACK_UP, EndOutage, BACK_UP];
+    let damage = [Corrupt(Members::All), BackUp(Pending)];
+    let restores = [
+        Restore(Way::NewestSnapshot),
+        BACK_UP,
+        Restore(Way::EarlierTime),
+    ];
+    with_standby(
+        1,
+        &[&failover[..], &damage, &restores, &[LoseTags]].concat(),
+    )
+    .assert_holds();
+}
+
+// Pruning deletes the point that dates a replacement.
+
+#[test]
+fn second_new_etcd_after_a_failover_counts_as_accepted_after_30_days() {
+    let first = [
+        Restore(Way::NewestSnapshot),
+        FailOver(Unreachable),
+        Step::RunNewEtcd,
+    ];
+    let second = [Wipe(Ids::New), BackUp(Pending), Wait(36)];
+    with_standby(1, &[first, second].concat()).assert_holds();
+}
