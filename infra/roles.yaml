@@ -262,7 +262,7 @@ Resources:
     Type: AWS::IAM::Role
     Properties:
       Path: /etcd-volume-backup-plan/
-      Description: Lets the function plan list snapshots, volumes, instances and zones, without changing them
+      Description: Lets the function plan list snapshots, volumes, nodes, their status and zones, without changing them
       ManagedPolicyArns: [!Ref EveryFunction]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
@@ -280,10 +280,13 @@ Resources:
               - Sid: DescribeResources
                 Effect: Allow
                 Action:
+                  - autoscaling:DescribeAutoScalingGroups
                   - ec2:DescribeAvailabilityZones
                   - ec2:DescribeInstances
+                  - ec2:DescribeInstanceStatus
                   - ec2:DescribeSnapshots
                   - ec2:DescribeVolumes
+                  - ec2:DescribeVolumeStatus
                   - ec2:GetEbsDefaultKmsKeyId
                   - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
@@ -357,10 +360,13 @@ Resources:
               - Sid: DescribeResources
                 Effect: Allow
                 Action:
+                  - autoscaling:DescribeAutoScalingGroups
                   - ec2:DescribeAvailabilityZones
                   - ec2:DescribeInstances
+                  - ec2:DescribeInstanceStatus
                   - ec2:DescribeSnapshots
                   - ec2:DescribeVolumes
+                  - ec2:DescribeVolumeStatus
                   - ec2:GetEbsDefaultKmsKeyId
                   - ec2:GetEbsEncryptionByDefault
                 Resource: "*"

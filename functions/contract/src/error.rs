@@ -52,6 +52,13 @@ explained! {
         AmbiguousHistory = "AmbiguousHistory" =>
             "[Choose](../standby.md#fail-back) with `source_region`, or delete the outdated \
              snapshots",
+        /// The event names no recovery point, and the plan's data is not [the recommended
+        /// data](restore.md#which-data-is-recommended), or a repair would keep more.
+        NotRecommended = "NotRecommended" =>
+            "Follow `suggestion`. To restore this data anyway, name it in `recovery_point`",
+        /// The restore would lose data that can still be kept, so the plan
+        /// [asks](restore.md#questions).
+        ChoiceRequired = "ChoiceRequired" => "Choose one of the answers in `suggestion`",
         /// A snapshot's or volume's tags do not identify its cluster and member, or contradict the
         /// event.
         NotOurs = "NotOurs" =>
@@ -161,11 +168,15 @@ explained! {
         /// `replace_member` cannot confirm that every etcd cluster keeps quorum without the member's
         /// node.
         QuorumAtRisk = "QuorumAtRisk" => "Repair the other members first",
-        /// A member's volume and host are both impaired. `recover` would stop the healthy nodes,
-        /// then stall waiting for the impaired node to terminate.
+        /// A member's volume and host are both impaired. A restore or recovery would stop the healthy
+        /// nodes, then stall waiting for the impaired node to terminate.
         ZoneImpaired = "ZoneImpaired" =>
             "If the zone is down, [restore without that member](../repairs.md#a-zone-is-lost). If \
-             only the host failed, terminate the node and retry",
+             only the host failed, terminate the node and retry. In a restore, \
+             `allow_impaired_zone` accepts the risk",
+        /// A node's volumes would be in different zones, so it could not attach them all.
+        ZonesSplit = "ZonesSplit" =>
+            "Send the suggested event, which moves them together, or set `allow_split_zones`",
         /// AWS or Kubernetes would deny a required call.
         NotPermitted = "NotPermitted" =>
             "Grant the permissions for [`recover`](recover.md#permissions) or \

@@ -140,6 +140,9 @@ explained! {
         "[Compare them](../standby.md#fail-back), and choose with `source_region`",
     /// An `allow_…` field overrode a [refusal](errors.md).
     RefusalOverridden = "RefusalOverridden" => "Review the risk before applying",
+    /// A recovery's new volumes get another key than their snapshots, or another encryption than
+    /// the cluster spec has.
+    EncryptionChanges = "EncryptionChanges" => "Do what the message says before you confirm",
     /// EC2 would reject a call in this plan.
     ApplyWouldFail = "ApplyWouldFail" =>
         "Fix the cause, such as an IAM policy or quota, and plan again",

@@ -57,11 +57,11 @@ impl LambdaHandler for RecoverService {
         }
         let event: Event = EVENT_PARSER.parse(event)?;
         let is_step = event.step.is_some();
-        let at = event.at.clone();
+
         let mut result = self.respond(event, invocation.run).await?;
         result.warnings.extend(invocation.config_warning.cloned());
         let summary = summary::recover::summarize(&result, time::now());
-        let summary = summary::with_time_caution(summary, at.as_deref());
+
         let json = if is_step && result.outcome != Outcome::Running {
             final_response(result, &self.config.dashboard)
         } else {

@@ -116,7 +116,9 @@ pub async fn observe(
     Ok(listing)
 }
 
-async fn list_groups(auto_scaling: &AutoScalingClient) -> Result<Vec<ScalingGroup>, AwsError> {
+pub(crate) async fn list_groups(
+    auto_scaling: &AutoScalingClient,
+) -> Result<Vec<ScalingGroup>, AwsError> {
     timeout(LIST_GROUPS_TIMEOUT, auto_scaling.control_plane_groups())
         .await
         .unwrap_or_else(|_| Err(AwsError::no_response("DescribeAutoScalingGroups")))

@@ -102,6 +102,9 @@ pub(super) fn suggest_next_step(screen: &mut Screen, kind: RefusalKind, current:
         }
         Kind::QuorumNotUp
         | Kind::NotOurs
+        | Kind::NotRecommended
+        | Kind::ChoiceRequired
+        | Kind::ZonesSplit
         | Kind::MemberClaimed
         | Kind::VolumeAttached
         | Kind::TooManyTags

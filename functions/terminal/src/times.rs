@@ -5,6 +5,7 @@ use std::env;
 use etcd_backup_contract::advice::field_error;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::FieldName;
+use etcd_backup_core::model::time_input::parse_rollback_time;
 use etcd_backup_core::model::time_input::{ParseTimeError, parse_start_time, parse_time};
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
@@ -22,7 +23,19 @@ pub(super) fn parse_time_flag(
     now: Timestamp,
 ) -> Result<Timestamp, OperationError> {
     parse_in_zone(local_zone().as_ref(), flag, input, now)
-        .map_err(|reason| OperationError::invalid(field_error(flag, format!("`{input}` {reason}"))))
+        .map_err(|reason| flag_error(flag, input, &reason))
+}
+
+/// Refuses the `--at` of a new restore or recovery if it was probably not meant.
+pub(super) fn check_rollback_flag(input: &str, now: Timestamp) -> Result<(), OperationError> {
+    match parse_rollback_time(input, now, local_zone().as_ref()) {
+        Ok(_) => Ok(()),
+        Err(reason) => Err(flag_error(field!(restore.at), input, &reason)),
+    }
+}
+
+fn flag_error(flag: FieldName, input: &str, reason: &ParseTimeError) -> OperationError {
+    OperationError::invalid(field_error(flag, format!("`{input}` {reason}")))
 }
 
 fn parse_in_zone(

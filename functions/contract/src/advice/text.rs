@@ -372,10 +372,20 @@ impl Text {
         joined
     }
 
-    /// Returns whether the advice begins with a question, and then has an event for each answer.
+    /// Returns whether the advice begins with a question, and then has an action for each answer.
+    /// At least one of them is an event.
     #[must_use]
     pub fn is_question(&self) -> bool {
-        self.requests().count() > 1 && self.first_step().requests().next().is_none()
+        self.action_count() > 1
+            && self.first_step().action_count() == 0
+            && self.requests().next().is_some()
+    }
+
+    /// Returns how many events and commands the advice has.
+    #[must_use]
+    pub fn action_count(&self) -> usize {
+        let is_action = |part: &&Part| matches!(part, Part::Do(_) | Part::Run(_));
+        self.parts().filter(is_action).count()
     }
 
     /// Splits a message that was [built from steps](Self::from_steps). Any other is a single step.

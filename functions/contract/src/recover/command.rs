@@ -26,6 +26,9 @@ pub struct Recover {
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initialization_rate: Option<u32>,
+    /// The KMS key that encrypts the new volumes, or `snapshot`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kms_key: Option<String>,
     /// Whether to replace existing volumes, to roll etcd back.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub replace: bool,
@@ -53,6 +56,7 @@ impl fmt::Display for Recover {
             replace_member,
             at,
             initialization_rate,
+            kms_key,
             replace,
             again,
             undo,
@@ -74,6 +78,9 @@ impl fmt::Display for Recover {
         }
         if let Some(rate) = initialization_rate {
             write!(f, " --initialization-rate {rate}")?;
+        }
+        if let Some(key) = kms_key {
+            write!(f, " --kms-key {key}")?;
         }
         for (flag, is_set) in [
             ("replace", replace),

@@ -26,6 +26,9 @@ event! {
         dry_run: bool = Switch(false),
         /// Initializes the new volumes at this rate, from 100 to 300 MiB/s. AWS charges for this.
         initialization_rate: u32 = Described("none"),
+        /// The KMS key that encrypts the new volumes, or `snapshot` to keep the snapshots'
+        /// encryption.
+        kms_key: String = Described("the members', if their volumes are encrypted"),
         /// Skips checking etcd-manager's backup store. Dangerous: an incorrect control file there
         /// makes etcd-manager destroy the restored data.
         skip_store_check: bool = Switch(false),
@@ -57,6 +60,7 @@ impl From<Recover> for Event {
             again: flags.again.then_some(true),
             undo: flags.undo.then_some(true),
             initialization_rate: flags.initialization_rate,
+            kms_key: flags.kms_key,
             skip_store_check: flags.skip_store_check.then_some(true),
             allow_launch_failures: flags.allow_launch_failures.then_some(true),
             ..Self::default()

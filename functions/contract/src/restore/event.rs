@@ -18,10 +18,10 @@ event! {
         /// Selects the [scheduled copies](../standby.md#fail-over) from this region. The function's
         /// own region selects its own recovery points.
         source_region: String = Described("the function's region, or that of a copy's original"),
-        /// The recovery point's time, or `latest` for the latest complete, usable point. Several
-        /// members need verdicts.
+        /// The recovery point's time, or `latest` for the [recommended
+        /// point](#which-data-is-recommended).
         recovery_point: String = Value(defaults::LATEST),
-        /// Selects the latest recovery point with no data from after this time, such as
+        /// Selects the recommended point with no data from after this [time](#times), such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
         at: String,
         /// Only suggested events set this. It remembers your `at` for the other etcd clusters'
@@ -68,19 +68,24 @@ event! {
         allow_foreign: bool = Switch(false),
         /// Restores a snapshot that `verify` found corrupt. Overrides `CorruptSnapshot`.
         allow_corrupt: bool = Switch(false),
-        /// The EBS volume type. If the original is unknown, the default is gp3 with 3,000 IOPS and
+        /// Creates volumes in a zone that seems to be down. Overrides `ZoneImpaired`.
+        allow_impaired_zone: bool = Switch(false),
+        /// Moves a member away from its node's other volumes. Overrides `ZonesSplit`.
+        allow_split_zones: bool = Switch(false),
+        /// The EBS volume type. If no volume is known, the default is gp3 with 3,000 IOPS and
         /// 125 MiB/s.
-        volume_type: String = Described("the original volume's"),
+        volume_type: String = Described("[the member's](#volume-settings)"),
         /// The volume size in GiB, at least that of the largest snapshot.
-        size: u32 = Described("the original volume's, or [twice as \
+        size: u32 = Described("the member's, or [twice as \
                                large](../repairs.md#etcd-filled-its-volume) if the volume was \
                                full"),
         /// Provisioned IOPS. The maximum per GiB is 500 for gp3, 50 for io1, and 1,000 for io2.
-        iops: u32 = Described("the original volume's"),
+        iops: u32 = Described("the member's"),
         /// Provisioned throughput in MiB/s, at most a quarter of the IOPS.
-        throughput: u32 = Described("the original volume's"),
-        /// The KMS key that encrypts the new volumes.
-        kms_key: String = Described("the snapshot's key"),
+        throughput: u32 = Described("the member's"),
+        /// The KMS key that encrypts the new volumes, or `snapshot` to keep the snapshots'
+        /// encryption.
+        kms_key: String = Described("the member's, if its volume is encrypted"),
         /// Loads all blocks at this rate (100 to 300 MiB/s) instead of on first read. AWS charges
         /// for this.
         initialization_rate: u32 = Described("none"),

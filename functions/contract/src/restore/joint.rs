@@ -110,7 +110,7 @@ impl Event {
         parts
     }
 
-    fn overrides(&mut self) -> [&mut Option<bool>; 7] {
+    fn overrides(&mut self) -> [&mut Option<bool>; 9] {
         [
             &mut self.allow_partial,
             &mut self.allow_attached,
@@ -119,6 +119,8 @@ impl Event {
             &mut self.allow_unattached,
             &mut self.allow_foreign,
             &mut self.allow_corrupt,
+            &mut self.allow_impaired_zone,
+            &mut self.allow_split_zones,
         ]
     }
 }

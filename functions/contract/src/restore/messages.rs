@@ -9,6 +9,7 @@ use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
 use crate::humanize::{etcd_clusters, members, time_with_age};
+use crate::warning::WarningType;
 use crate::{field, text};
 
 /// The state of a restore, in a sentence or two.
@@ -55,6 +56,8 @@ pub enum PlanState {
     NeedsVerification,
     /// A suggested plan event comes first.
     NeedsEvent,
+    /// EC2 would deny the apply.
+    Denied,
     /// Only attached volumes block it.
     NeedsStoppedNodes,
     /// The steps lead to its `apply`.
@@ -66,11 +69,20 @@ impl RestoreResult {
     #[must_use]
     pub fn plan_state(&self) -> PlanState {
         match self.next_action() {
+            NextAction::Suggestion(advice) if advice.is_question() && self.apply.is_some() => {
+                PlanState::NotRecommended
+            }
             NextAction::Suggestion(advice) if advice.is_question() => PlanState::Refused,
             NextAction::Suggestion(_) if self.discouraged || self.suggests_other_data() => {
                 PlanState::NotRecommended
             }
-            NextAction::Suggestion(advice) if advice.requires_setting() => PlanState::Refused,
+            NextAction::Suggestion(advice)
+                if advice.requires_setting()
+                    || self
+                        .is_refused_for(&[RefusalKind::ZoneImpaired, RefusalKind::ZonesSplit]) =>
+            {
+                PlanState::Refused
+            }
             NextAction::Suggestion(advice) => match advice.requests().next() {
                 Some(Request::Verify(_)) => PlanState::NeedsVerification,
                 Some(Request::Restore(event)) if event.mode == Some(Mode::Plan) => {
@@ -79,6 +91,7 @@ impl RestoreResult {
                 _ => PlanState::Refused,
             },
             NextAction::Decide(_) | NextAction::FixVolumes => PlanState::Refused,
+            NextAction::Steps(_) if self.is_denied() => PlanState::Denied,
             NextAction::Steps(_) if self.refusals.is_empty() => PlanState::Ready,
             NextAction::Steps(_) => PlanState::NeedsStoppedNodes,
         }
@@ -132,17 +145,33 @@ impl RestoreResult {
         })
     }
 
-    /// Returns whether the operator has yet to choose between this region's data and the copies.
+    /// Returns whether planning again must not name this plan's point, which would choose it.
     #[must_use]
-    pub fn has_ambiguous_history(&self) -> bool {
-        let mut refusals = self.refusals.iter();
-        refusals.any(|refusal| refusal.kind == RefusalKind::AmbiguousHistory)
+    pub fn leaves_data_open(&self) -> bool {
+        self.is_refused_for(&[
+            RefusalKind::AmbiguousHistory,
+            RefusalKind::NotRecommended,
+            RefusalKind::ChoiceRequired,
+        ])
+    }
+
+    fn is_refused_for(&self, kinds: &[RefusalKind]) -> bool {
+        self.refusals.iter().any(|it| kinds.contains(&it.kind))
+    }
+
+    /// Returns whether EC2 has denied one of the plan's calls in a dry run.
+    #[must_use]
+    pub fn is_denied(&self) -> bool {
+        let mut warnings = self.warnings.iter();
+        warnings.any(|warning| warning.kind == WarningType::ApplyWouldFail)
     }
 
     /// Returns the request that the steps lead up to, if any.
     #[must_use]
     pub fn next_request(&self) -> Option<Remedy> {
-        if !self.refusals.is_empty() {
+        if self.is_denied() {
+            Some(Remedy::AskRestore)
+        } else if !self.refusals.is_empty() {
             Some(Remedy::plan_again())
         } else if self.outcome == Outcome::Planned {
             Some(Remedy::Apply)
@@ -281,6 +310,9 @@ impl RestoreResult {
                 source,
                 " needs another plan"
             ],
+            PlanState::Denied => {
+                text!["Not ready yet: EC2 would deny restoring {etcd} to ", source]
+            }
             PlanState::NeedsStoppedNodes => text![
                 "Not ready yet: once the nodes have stopped, {etcd} can be restored to ",
                 source,
@@ -298,6 +330,8 @@ impl RestoreResult {
             Some(RefusalKind::RestoreInProgress) => "while another restore is unfinished",
             Some(RefusalKind::PositionUnknown) => "without a safe start order",
             Some(RefusalKind::AmbiguousHistory) => "until you choose a region",
+            Some(RefusalKind::ZoneImpaired) => "while a zone may be down",
+            Some(RefusalKind::ZonesSplit) => "with a node's volumes in two zones",
             _ => "as requested",
         }
     }

@@ -38,7 +38,7 @@ impl ResolvedRequest {
     #[must_use]
     pub fn from_plan(event: &Event, result: &RestoreResult) -> Self {
         let resolve = |event: Event, part: &RestoreResult| {
-            let is_open = result.advises_against(part) || result.has_ambiguous_history();
+            let is_open = result.advises_against(part) || result.leaves_data_open();
             let point = part.recovery_point.filter(|_| !is_open);
             Self::new(event, &part.cluster, &part.etcd_cluster, point)
         };

@@ -59,9 +59,7 @@ impl ViewContext {
     /// Renders advice whose only action gets this style. With several, the operator must choose, so
     /// all are links.
     pub(super) fn render_advice_as(&self, advice: &Text, style: ButtonStyle) -> Markup {
-        let is_action = |part: &&Part| matches!(part, Part::Do(_) | Part::Run(_));
-        let has_one_action = advice.parts().filter(is_action).count() == 1;
-        let style = if has_one_action {
+        let style = if advice.action_count() == 1 {
             style
         } else {
             ButtonStyle::Link

@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::{etcd_clusters, etcd_clusters_at_start, format_list};
+use etcd_backup_contract::restore::PlanState;
 use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, NextAction, Outcome, ResolvedRequest, RestoreResult, StepName,
     StepReport, StepState, Tone,
@@ -126,7 +127,8 @@ fn suggestion_style(result: &RestoreResult) -> ButtonStyle {
 
 fn steps_heading(result: &RestoreResult) -> &'static str {
     let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
-    if follows_steps && result.outcome == Outcome::Planned && result.is_healthy_rollback() {
+    let stops_nodes = follows_steps && result.outcome == Outcome::Planned && !result.is_denied();
+    if stops_nodes && result.is_healthy_rollback() {
         "Unless this is a rehearsal, follow these steps in order. They take the API down"
     } else {
         "Follow these steps in order"
@@ -136,7 +138,7 @@ fn steps_heading(result: &RestoreResult) -> &'static str {
 /// Returns the style of the button to which the steps lead.
 fn steps_style(result: &RestoreResult) -> ButtonStyle {
     let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
-    ButtonStyle::primary_if(follows_steps && !result.is_healthy_rollback())
+    ButtonStyle::primary_if(follows_steps && !result.is_healthy_rollback() && !result.is_denied())
 }
 
 fn title(result: &RestoreResult) -> &'static str {
@@ -245,7 +247,7 @@ fn buttons(viewer: &ViewContext, result: &RestoreResult) -> ChecklistButtons {
     let dry_run = viewer.call_button(
         ViewFunction::Restore,
         &viewer.event,
-        ButtonStyle::Normal,
+        ButtonStyle::primary_if(result.plan_state() == PlanState::Denied),
         "Check policies with a dry run",
     );
     ChecklistButtons {

@@ -14,7 +14,7 @@ mod observed;
 // The resources and checks that a recovery works with.
 mod health;
 mod nodes;
-mod outage;
+
 mod points;
 mod rollback;
 mod stores;

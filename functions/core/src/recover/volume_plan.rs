@@ -3,15 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::humanize::etcd_clusters;
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::warning::WarningType;
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, SnapshotId, VolumeId};
+use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::inventory::unmigrated;
-use crate::model::kops::discovery::claiming_volumes;
 use crate::model::kops::generation::KopsGeneration;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RebuildIntent;
@@ -20,6 +23,7 @@ use crate::model::restore_tags::retirement::{self, TagChange, placeholder_volume
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
+use crate::model::volume_plan::current_settings::{CurrentVolume, keep_key};
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 use crate::model::volume_plan::member_plan::{
     MemberRestorePlan, MemberRestorePlans, RetireOnlyPlan,
@@ -45,6 +49,8 @@ pub(super) struct RecoveryVolumePlanner<'a> {
     pub snapshots: &'a SnapshotListing,
     pub encryption: Option<&'a EbsDefaultEncryption>,
     pub settings: &'a RestoreSettings,
+    /// The operator's `kms_key`. A recovery that has started has the key in its record instead.
+    pub kms_key: Option<&'a str>,
 }
 
 /// The volume plan for one etcd cluster, with the results of its checks.
@@ -52,6 +58,8 @@ pub(super) struct CheckedVolumePlan {
     pub members: Vec<RestoredMember>,
     /// The size of the new volumes in GiB, if they must be larger than the old ones.
     pub size: Option<u32>,
+    /// The KMS key of the new volumes, if it is not the snapshots'.
+    pub key: Option<String>,
     /// Blockers. Attached volumes are not included, because the recovery stops their nodes.
     pub refusals: Vec<Refusal>,
     pub warnings: Vec<Warning>,
@@ -147,7 +155,11 @@ impl RecoveryVolumePlanner<'_> {
     ) -> Result<(CheckedVolumePlan, Vec<RetireOnlyPlan>), Refusal> {
         let mut warnings =
             Vec::from_iter(membership::omitted_members_warning(self.volumes, sources));
-        let mut overrides = VolumeOverrides::default();
+        let current = sources.current_volumes(self.volumes);
+        let mut overrides =
+            VolumeOverrides::default().with_key_field(self.kms_key.map(str::to_owned));
+        // A key on which the members differ gets a warning from `encryption_changes`.
+        keep_key(&mut overrides, &current, self.encryption);
         if let Some(enlargement) = size_increase_if_full(sources, self.volumes) {
             overrides.size = Some(enlargement.size_gib);
             warnings.push(enlargement.warning);
@@ -159,8 +171,8 @@ impl RecoveryVolumePlanner<'_> {
             restored: self.plan_restored_members(sources, &template, &mut refusals)?,
             retire_only: self.plan_emptied_members(sources, to_empty, now, &mut refusals),
         };
-        warnings.extend(self.keep_current_settings(&mut plans.restored));
-        warnings.extend(self.cutover_warnings(&plans, sources, &overrides, now));
+        warnings.extend(self.keep_current_settings(&mut plans.restored, &current));
+        warnings.extend(self.cutover_warnings(&plans, sources, now));
 
         let checked = CheckedVolumePlan {
             members: plans
@@ -169,6 +181,7 @@ impl RecoveryVolumePlanner<'_> {
                 .map(RestoredMember::from_plan)
                 .collect(),
             size: overrides.size,
+            key: overrides.kms_key.clone(),
             refusals,
             warnings,
             retirements: plans
@@ -207,10 +220,8 @@ impl RecoveryVolumePlanner<'_> {
 
         let stages = recorded_stages(members);
         let template = self.template(&stages, overrides, self.id.planned_at());
-        let old: Vec<VolumeId> = members
-            .iter()
-            .flat_map(|member| member.old.clone())
-            .collect();
+        let current = sources.current_volumes(self.volumes);
+
         let mut planned_volumes = Vec::new();
         for source in &sources.members {
             let mut planned = template.plan_volume(source)?;
@@ -220,9 +231,9 @@ impl RecoveryVolumePlanner<'_> {
             let mut volumes = self.volumes.iter();
             let created =
                 volumes.find(|volume| volume.awaits_cutover(&planned.member_ref, self.id));
-            if let Some(volume) = created.or_else(|| self.current_volume(&planned.member_ref, &old))
-            {
-                merge_higher_settings(&mut planned.new.settings, &volume.to_recorded());
+            let created = created.map(Volume::to_recorded);
+            if let Some(volume) = created.as_ref().or(find_current(&current, source.member())) {
+                merge_higher_settings(&mut planned.new.settings, volume);
             }
             planned_volumes.push(planned);
         }
@@ -231,26 +242,23 @@ impl RecoveryVolumePlanner<'_> {
 
     /// Keeps volume settings that were raised since the backup, because `recover` has no flags to
     /// set them. Returns warnings about the kept settings.
-    fn keep_current_settings(&self, plans: &mut [MemberRestorePlan]) -> Vec<Warning> {
+    fn keep_current_settings(
+        &self,
+        plans: &mut [MemberRestorePlan],
+        current: &[CurrentVolume<'_>],
+    ) -> Vec<Warning> {
         let mut changed = Vec::new();
         for plan in plans {
-            let Some(current) = self.current_volume(&plan.member_ref, &plan.old) else {
+            let Some(current) = find_current(current, &plan.member_ref.member) else {
                 continue;
             };
             let before = plan.new.settings.clone();
-            merge_higher_settings(&mut plan.new.settings, &current.to_recorded());
+            merge_higher_settings(&mut plan.new.settings, current);
             if plan.new.settings != before {
                 changed.push(&*plan);
             }
         }
         warnings::kept_settings_warnings(self.etcd_cluster, &changed)
-    }
-
-    /// The newest of these old volumes that the member still has.
-    fn current_volume(&self, member_ref: &MemberRef, old: &[VolumeId]) -> Option<&Volume> {
-        claiming_volumes(self.volumes, member_ref)
-            .filter(|volume| old.contains(&volume.id))
-            .max_by_key(|volume| (volume.created, &volume.id))
     }
 
     /// Moves each new volume to the zone where its member's node runs now.
@@ -372,7 +380,6 @@ impl RecoveryVolumePlanner<'_> {
         &self,
         plans: &MemberRestorePlans,
         sources: &RestoreSources<'_>,
-        overrides: &VolumeOverrides,
         now: Timestamp,
     ) -> Vec<Warning> {
         let MemberRestorePlans {
@@ -380,12 +387,19 @@ impl RecoveryVolumePlanner<'_> {
             retire_only,
         } = plans;
         let mut all = warnings::custom_tag_warnings(self.etcd_cluster, restored);
-        all.extend(warnings::encryption_warnings(restored, sources, overrides));
-        all.extend(warnings::volume_difference_warnings(
-            sources,
-            self.volumes,
-            overrides,
-        ));
+        for change in warnings::encryption_changes(restored, sources) {
+            let message = text![
+                "for ",
+                etcd_clusters([&self.etcd_cluster.name]),
+                ": ",
+                change
+            ];
+            all.push(
+                self.etcd_cluster
+                    .warning(WarningType::EncryptionChanges, message),
+            );
+        }
+        all.extend(warnings::volume_difference_warnings(sources, self.volumes));
         let forecast = warnings::predict_discovery(self.volumes, restored, retire_only, now);
         all.extend(warnings::discovery_warning(self.etcd_cluster, &forecast));
         all
@@ -412,6 +426,14 @@ impl RestoredMember {
             old: plan.old.clone(),
         }
     }
+}
+
+fn find_current<'c>(
+    current: &'c [CurrentVolume<'_>],
+    member: &Member,
+) -> Option<&'c RecordedVolume> {
+    let found = current.iter().find(|it| it.source.member() == member)?;
+    Some(&found.volume)
 }
 
 /// Returns the startup stages of the point's members. A recovery only selects points whose stages

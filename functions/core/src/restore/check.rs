@@ -222,6 +222,11 @@ fn plan_event(
     id: RestoreId,
 ) -> Result<RestorePlan, Refusal> {
     let now = id.planned_at();
+    // The check plans each etcd cluster alone, but a real restore would move them together.
+    let event = Event {
+        allow_split_zones: Some(true),
+        ..event
+    };
     let request = RestoreOperation::from_event(event, &settings.clusters, id);
     let RestoreOperation::Plan(request) = request.map_err(Refusal::invalid)? else {
         unreachable!("the mode is `plan`");

@@ -39,11 +39,12 @@ pub(crate) struct EtcdClusterEvidence<'a> {
 
 impl<'a> ClusterEvidence<'a> {
     pub(crate) fn collect(
-        volumes: &'a [Volume],
+        signals: HealthSignals<'a>,
         snapshots: &'a ClassifiedSnapshots,
         own: &EtcdClusterId,
         now: Timestamp,
     ) -> Self {
+        let volumes = signals.volumes;
         let recoveries = unfinished_recoveries(&snapshots.recoveries, volumes);
         let restores = restores_in_progress(volumes);
         let trusted = snapshots.trusted.iter();
@@ -53,7 +54,7 @@ impl<'a> ClusterEvidence<'a> {
             let points = all_points.remove(id).unwrap_or_default();
             let has_restore = restores.iter().any(|restore| restore.etcd_cluster == *id);
             EtcdClusterEvidence {
-                health: MembershipHealth::assess(id, HealthSignals::from_volumes(volumes), &points),
+                health: MembershipHealth::assess(id, signals, &points),
                 lifecycle: if has_restore {
                     Lifecycle::Restoring
                 } else {

@@ -3,9 +3,16 @@
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::Warning;
 
+use super::request::validated::RestoreRequest;
+use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::ids::{InstanceId, Zone};
+use crate::model::ec2::node_state::InactiveNodes;
+use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
+use crate::model::groups::ScalingGroup;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
+use crate::model::kops::zone_outage::ZoneOutage;
+use crate::model::members::HealthSignals;
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 
 /// The EC2 resources and settings read before planning a restore.
@@ -23,6 +30,12 @@ pub struct RestoreObservation {
     pub untagged_volumes: Vec<Volume>,
     /// The cluster's control-plane nodes.
     pub nodes: Vec<ControlPlaneNode>,
+    /// The control-plane Auto Scaling groups, if they were read.
+    pub groups: Option<Vec<ScalingGroup>>,
+    /// The failed status checks, if they were read.
+    pub status_checks: Option<StatusChecks>,
+    /// The instances that the status checks show as not running.
+    pub inactive_nodes: InactiveNodes,
     /// The EBS default encryption settings, or `None` if they were not read.
     pub encryption: Option<EbsDefaultEncryption>,
     /// The error, if a default encryption setting matters but could not be read.
@@ -35,6 +48,27 @@ pub struct RestoreObservation {
     pub existing_zones: Option<Vec<Zone>>,
     /// Warnings about resources that could not be listed or parsed.
     pub warnings: Vec<Warning>,
+}
+
+impl RestoreObservation {
+    /// Returns what the members' health is judged by. With `replace`, the operator stops the nodes
+    /// for the restore, so a missing node is no fault.
+    pub(crate) fn signals(&self, request: &RestoreRequest) -> HealthSignals<'_> {
+        let counts_nodes = !request.replace;
+        HealthSignals {
+            status_checks: self.status_checks.as_ref(),
+            inactive_nodes: counts_nodes.then_some(&self.inactive_nodes),
+            groups: self.groups.as_deref().filter(|_| counts_nodes),
+            ..HealthSignals::from_volumes(&self.volumes)
+        }
+    }
+
+    /// Returns whether a zone of this cluster seems to be down.
+    #[must_use]
+    pub fn has_zone_outage(&self, cluster: &Cluster) -> bool {
+        let checks = self.status_checks.as_ref();
+        checks.is_some_and(|it| !ZoneOutage::find_all(cluster, &self.volumes, it).is_empty())
+    }
 }
 
 /// A control-plane node of the cluster.

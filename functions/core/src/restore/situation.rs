@@ -9,15 +9,15 @@ use jiff::Timestamp;
 
 use super::evidence::ClusterEvidence;
 use super::observed::RestoreObservation;
-use super::request::validated::{
-    AllowedRisk, RestorePointSelector, RestoreRequest, SourceSelector,
-};
+use super::request::validated::RestoreRequest;
 use super::selection::history::SelectedHistory;
+use super::selection::latest::data_request;
 use super::selection::selected::RestoreSelection;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
+use crate::model::kops::zone_outage::ZoneOutage;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};
 use crate::model::members::lost::MemberLoss;
 use crate::model::point::recovery_point::RecoveryPoint;
@@ -103,6 +103,23 @@ impl<'a> Situation<'a> {
         }
     }
 
+    /// Returns whether the request leaves the choice of data to the plan.
+    pub(crate) fn is_open(&self) -> bool {
+        self.wanted.named.is_none() && self.request.selector.snapshot_ids().is_empty()
+    }
+
+    /// Returns the suspected zone outages that a new cutover must avoid.
+    pub(crate) fn outages(&self) -> Vec<ZoneOutage<'a>> {
+        let checks = self
+            .diagnosis
+            .as_ref()
+            .and(self.observed.status_checks.as_ref());
+        let cluster = &self.evidence.own.health.etcd_cluster.cluster;
+        checks.map_or_else(Vec::new, |checks| {
+            ZoneOutage::find_all(cluster, &self.observed.volumes, checks)
+        })
+    }
+
     /// Returns the data of the history that the request selects.
     pub(crate) fn catalog(&self) -> &DataCatalog {
         self.copies
@@ -185,34 +202,14 @@ impl<'a> Situation<'a> {
 }
 
 fn normalize(request: &RestoreRequest, selection: Option<&RestoreSelection<'_>>) -> DataRequest {
-    let mut wanted = DataRequest {
-        limit: request.next_at,
-        declines_verification: request.allows(AllowedRisk::Unordered),
-        ..DataRequest::default()
-    };
-    match &request.selector {
-        SourceSelector::Point { point, members, .. } => {
-            wanted.members.clone_from(members);
-            match *point {
-                RestorePointSelector::Slot(slot) => wanted.named = Some(slot.time()),
-                RestorePointSelector::Latest { verified, at } => {
-                    wanted.limit = at;
-                    wanted.requires_ok = verified;
-                }
-            }
-        }
-        SourceSelector::Snapshot(..) | SourceSelector::Set(_) => {
-            let sources = || {
-                selection
-                    .iter()
-                    .flat_map(|selection| &selection.sources.members)
-            };
-            wanted.named = sources().map(RestoreSource::captured).min();
-            wanted.snapshot = sources().next().map(|source| source.snapshot.id.clone());
-            wanted.members = request
-                .empty_others
-                .then(|| sources().map(|source| source.member().clone()).collect());
-        }
+    let mut wanted = data_request(request);
+    if !request.selector.snapshot_ids().is_empty() {
+        let sources = || selection.iter().flat_map(|it| &it.sources.members);
+        wanted.named = sources().map(RestoreSource::captured).min();
+        wanted.snapshot = sources().next().map(|source| source.snapshot.id.clone());
+        wanted.members = request
+            .empty_others
+            .then(|| sources().map(|source| source.member().clone()).collect());
     }
     wanted
 }

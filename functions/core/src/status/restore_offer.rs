@@ -1,6 +1,7 @@
 //! The step for an etcd cluster that has lost quorum. It offers first what works as deployed.
 
 use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
+use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::{humanize, text};
@@ -40,8 +41,9 @@ impl RestoreOffer {
         parts.sort_by_key(|part| part.health.etcd_cluster.main_first());
         let plans = parts.iter().map(|part| {
             // Whether another etcd cluster's unverified volumes may be replaced is for the plan to say.
-            let may_replace = part.health.etcd_cluster == *id
-                || part.finding() != Some(FindingKind::UnreadVolumes);
+            let may_replace = (part.health.etcd_cluster == *id
+                || part.finding() != Some(FindingKind::UnreadVolumes))
+                && !has_question(part, all);
             let has_volumes = !part.health.member_list.volumes.is_empty();
             Event {
                 replace: (has_volumes && may_replace).then_some(true),
@@ -100,4 +102,19 @@ fn may_recovery_keep_more(diagnosis: &EtcdClusterDiagnosis<'_>) -> bool {
     diagnosis.treatment == Some(Treatment::Rebuild)
         || diagnosis.finding() == Some(FindingKind::UnreadVolumes)
         || !diagnosis.health.may_have_joined().is_empty()
+}
+
+/// Returns whether a plan may ask the operator something, which `replace` must not precede.
+fn has_question(
+    own: &EtcdClusterDiagnosis<'_>,
+    all: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
+) -> bool {
+    let mut states = all.iter().map(|(state, _)| state);
+    let state = states.find(|state| state.etcd_cluster == own.health.etcd_cluster);
+    own.health.has_data_to_keep()
+        || state.is_some_and(|state| {
+            let newest = state.points.first();
+            state.lineage().branch(None).rival().is_some()
+                || newest.is_some_and(|point| point.state() == PointState::Pending)
+        })
 }

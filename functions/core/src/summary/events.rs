@@ -22,6 +22,9 @@ pub(super) fn suggested_restore<'a>(
 pub(super) fn with_suggestion(mut summary: Summary, advice: &Text) -> Summary {
     if advice.is_question() {
         let summary = summary.with_advice(&advice.first_step());
+        if advice.requests().count() < advice.action_count() {
+            return summary.with_sentence("`suggestion` says how to do either.");
+        }
         return summary.with_sentence("`suggestion` has an event for each.");
     }
     let mut sentences = Text::default();

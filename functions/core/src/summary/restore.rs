@@ -12,27 +12,17 @@ use jiff::Timestamp;
 
 use super::events::with_suggestion;
 use super::status;
-use crate::model::point::time_limit::{with_absolute_times, yesterday_caution};
+use crate::model::point::time_limit::with_absolute_times;
 
 /// The most words in a plan's summary, unless it takes more to name the data that would be lost. An
 /// operator in an outage reads no more.
 const MAX_PLAN_WORDS: usize = 80;
 
 /// The gist of each warning that is a reason not to stop any node.
-const URGENT_CAUTIONS: [(WarningType, &str); 3] = [
-    (
-        WarningType::OtherHistory,
-        "Two regions have data, and this may be stale.",
-    ),
-    (
-        WarningType::ApplyWouldFail,
-        "EC2 would deny this restore, so do not stop any node yet.",
-    ),
-    (
-        WarningType::TimeInFuture,
-        "`at` is in the future: check the time zone, which is UTC by default.",
-    ),
-];
+const URGENT_CAUTIONS: [(WarningType, &str); 1] = [(
+    WarningType::OtherHistory,
+    "Two regions have data, and this may be stale.",
+)];
 
 /// The gist of each other warning that may be a reason not to apply a plan.
 const CAUTIONS: [(WarningType, &str); 5] = [
@@ -67,10 +57,9 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
     };
     let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {
-        let time_caution = yesterday_caution(event.at.as_deref(), now);
         let event = with_absolute_times(event.clone(), now);
         summary.plan = plan_again(result, &ResolvedRequest::from_plan(&event, result));
-        return summarize_plan(summary, result, time_caution);
+        return summarize_plan(summary, result);
     }
     if result.undo.is_some() {
         summary = summary.with_sentence("Save this response, which has the `undo` event.");
@@ -79,15 +68,14 @@ pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary 
 }
 
 /// Adds the next action to a plan's headline, and between them as much as fits.
-fn summarize_plan(
-    mut summary: Summary,
-    result: &RestoreResult,
-    time_caution: Option<String>,
-) -> Summary {
+fn summarize_plan(mut summary: Summary, result: &RestoreResult) -> Summary {
     // One recovery covers all etcd clusters that have lost quorum.
     let recovery = result
         .parts()
-        .find_map(|part| single_suggested_recovery(losses(result, part)));
+        .find_map(|part| single_suggested_recovery(losses(result, part)))
+        .or_else(|| {
+            single_suggested_recovery(result.suggestion.iter().filter(|it| it.is_question()))
+        });
     summary.recover = recovery.cloned();
     let words = |text: &str| text.split_whitespace().count();
     let limit = MAX_PLAN_WORDS - words(READ_WARNINGS);
@@ -100,8 +88,7 @@ fn summarize_plan(
     let room = limit.saturating_sub(words(&finish(summary.clone(), result).sentences));
     let fits = |shown: &[String], sentence: &str| words(&shown.join(" ")) + words(sentence) <= room;
 
-    let mut urgent = Vec::from_iter(time_caution);
-    urgent.extend(gists(result, &URGENT_CAUTIONS));
+    let mut urgent = gists(result, &URGENT_CAUTIONS);
     urgent.extend(result.of_each_part(|part| {
         let highlights = &part.highlights;
         let reasons = [&highlights.other_history, &highlights.split_zones];
@@ -276,6 +263,18 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
                 .with_sentence("See `next_steps`.")
         }
         NextAction::Suggestion(advice) => with_suggestion(summary, advice),
+        NextAction::Steps(Some(Remedy::AskRestore)) => summary.with_sentence(
+            "Leave the nodes running, and fix the cause that `warnings` names. To check again, \
+             send the event under `plan` to the `restore` function.",
+        ),
+        NextAction::Steps(Some(Remedy::Apply))
+            if result.parts().any(|part| part.highlights.has_running_node) =>
+        {
+            summary.with_sentence(
+                "First follow `next_steps` to stop the control-plane nodes that are still \
+                 running. Only then send the event under `apply` to the `restore` function.",
+            )
+        }
         NextAction::Steps(Some(Remedy::Apply)) => summary.with_sentence(
             "Follow `next_steps` in order, and only then send the event under `apply` to the \
              `restore` function.",

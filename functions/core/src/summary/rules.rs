@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::{Event, Outcome, Response, RestoreResult};
 use etcd_backup_contract::summary::Summary;
 use jiff::Timestamp;
@@ -52,7 +53,12 @@ fn begins_with_next_action(summary: &Summary, plan: &RestoreResult) -> bool {
         "Not ready yet" => keeps_data == Some(true) && !names("apply"),
         _ if stops_nodes || names("apply") => false,
         "Not recommended" => keeps_data != Some(true) || plan.discouraged,
-        "Refused" => keeps_data.is_none() || plan.suggestion.iter().any(Text::requires_setting),
+        "Refused" => {
+            let mut kinds = plan.refusals.iter().map(|refusal| refusal.kind);
+            keeps_data.is_none()
+                || plan.suggestion.iter().any(Text::requires_setting)
+                || kinds.any(|it| matches!(it, RefusalKind::ZoneImpaired | RefusalKind::ZonesSplit))
+        }
         _ => false,
     }
 }

@@ -18,18 +18,18 @@ use etcd_backup_operations::aws::time;
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
-        DataReplaced, NewerBackup, NewerPointPassedOver, NoProgress, OtherHistory, TimeInFuture,
-        VolumeReplaced, VotersMissing,
+        DataReplaced, EncryptionChanges, NewerBackup, NewerPointPassedOver, NoProgress,
+        OtherHistory, VolumeReplaced, VotersMissing,
     };
     for warning in warnings {
         if matches!(
             warning.kind,
             DataReplaced
+                | EncryptionChanges
                 | NewerBackup
                 | NewerPointPassedOver
                 | NoProgress
                 | OtherHistory
-                | TimeInFuture
                 | VolumeReplaced
                 | VotersMissing
         ) {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId, Zone};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
@@ -17,8 +18,10 @@ use futures::future::try_join_all;
 
 use super::error::listing_error;
 use crate::OperationError;
+use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::ec2::{Ec2Client, optional_lookup};
 use crate::aws::time;
+use crate::status::list_groups;
 
 /// Observes what a plan or an apply needs.
 pub(crate) async fn for_restore(
@@ -55,6 +58,42 @@ pub(crate) async fn for_restore(
     Ok(observed)
 }
 
+/// Adds what shows a stopped node or a zone outage to each part of a new cutover. The parts are of
+/// one cluster, so this is read once. A restore must not depend on it, so failures only warn.
+pub(crate) async fn add_node_health(
+    parts: &mut [RestoreObservation],
+    ec2: &Ec2Client,
+    auto_scaling: &AutoScalingClient,
+    cluster: &Cluster,
+) {
+    let Some(first) = parts.first_mut() else {
+        return;
+    };
+    let running = first.nodes.iter().filter(|node| !node.is_terminated);
+    let (groups, (checks, inactive)) = tokio::join!(
+        Box::pin(list_groups(auto_scaling)),
+        Box::pin(ec2.status_checks(&first.volumes, running.map(|node| &node.instance)))
+    );
+    first.warnings.extend(checks.warning());
+    if let Err(error) = &groups {
+        let message = format!(
+            "the Auto Scaling groups could not be read, so a stopped node would go unnoticed: \
+             {error}"
+        );
+        let warning = Warning::new(WarningType::AnswerIncomplete, message);
+        first.warnings.push(warning);
+    }
+    for observed in parts {
+        observed.groups = groups.as_ref().ok().cloned();
+        observed.status_checks = Some(checks.clone());
+        observed.inactive_nodes.clone_from(&inactive);
+        // A single member is offered another zone.
+        if observed.has_zone_outage(cluster) {
+            observed.zones = available_zones(ec2).await;
+        }
+    }
+}
+
 /// Looks up the snapshots that the request names. Only if their tags and the request leave gaps,
 /// also lists the backups of their volumes, and then those volumes.
 async fn named_snapshots(
@@ -86,6 +125,10 @@ pub(crate) async fn zones_for_copies(ec2: &Ec2Client, snapshots: &[Snapshot]) ->
     if !snapshots.any(|snapshot| snapshot.copy_description().is_some()) {
         return Vec::new();
     }
+    available_zones(ec2).await
+}
+
+async fn available_zones(ec2: &Ec2Client) -> Vec<Zone> {
     let lookup = optional_lookup("DescribeAvailabilityZones", Box::pin(ec2.available_zones()));
     lookup.await.unwrap_or_default()
 }

@@ -12,6 +12,7 @@ use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::list::{ListOptions, list_points};
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_core::model::snapshot::Snapshot;
+use etcd_backup_core::restore::StepName;
 use etcd_backup_core::restore::{
     self, Event, EventPart, JointOperation, ListRequest, ListResult, Mode, Refusal, RegionZones,
     RestoreObservation, RestorePlan, RestoreRequest, RestoreResult, SourceSelector, UndoOutcome,
@@ -22,9 +23,11 @@ use futures::future::{join_all, try_join_all};
 use tokio::time::{sleep, timeout_at};
 
 use super::error::{listing_error, not_started_error};
+use super::execute::ExecutionOutcome;
 use super::execute::{self, PollBackoff, describe_stops};
 use super::log;
 use super::observe::{self, ListObservation};
+use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::clients::SdkConfig;
 use crate::aws::config::{AllowedModes, RestoreConfig};
 use crate::aws::ec2::Ec2Client;
@@ -42,6 +45,7 @@ pub struct RestoreService {
     pub config: RestoreConfig,
     /// The client for the stack's region.
     pub ec2: Ec2Client,
+    auto_scaling: AutoScalingClient,
     events: EventPublisher,
 }
 
@@ -57,6 +61,7 @@ impl Operation for RestoreService {
         Self {
             config,
             ec2,
+            auto_scaling: AutoScalingClient::new(sdk),
             events,
         }
     }
@@ -195,9 +200,23 @@ impl RestoreRunner<'_> {
         let settings = &self.restore.config.settings;
         let requests = || parts.iter().map(|part| &part.request);
         let observe = |request| Box::pin(observe::for_restore(ec2, request, settings));
-        let observed = self
+        let mut observed = self
             .with_deadline(try_join_all(requests().map(observe)))
             .await?;
+        if let Some((request, first)) = requests().zip(&observed).next()
+            && request.apply.is_none()
+            && request.cut_over
+            && let Ok(id) = restore::target_etcd_cluster(request, first, settings)
+        {
+            let auto_scaling = &self.restore.auto_scaling;
+            Box::pin(observe::add_node_health(
+                &mut observed,
+                ec2,
+                auto_scaling,
+                &id.cluster,
+            ))
+            .await;
+        }
         let inputs: Vec<_> = observed.iter().zip(requests()).collect();
         let plans = restore::plan_parts(&inputs, settings, time::now());
         let mut outcomes = Vec::new();
@@ -266,7 +285,8 @@ impl RestoreRunner<'_> {
         let inputs = plans.iter().zip(volumes).collect();
         let outcomes = execute::apply(inputs, &self.restore.ec2, self.run).await;
 
-        let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes);
+        let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes)
+            .map(|reason| reason.and(key_advice(parts, &plans, &outcomes)));
         let progress: Vec<_> = plans
             .iter()
             .zip(outcomes.iter().map(|it| &it.progress))
@@ -401,4 +421,18 @@ impl RestoreRunner<'_> {
         let result = timeout_at(self.run.deadline.stop_waiting, future).await;
         result.unwrap_or_else(|_| Err(listing_error(AwsError::no_response("EC2"))))
     }
+}
+
+/// Returns the way past a key that does not work, if a part has stopped before its volumes could be
+/// used. EC2 refuses to create such a volume, or deletes it.
+fn key_advice(
+    parts: &[EventPart<RestoreRequest>],
+    plans: &[RestorePlan],
+    outcomes: &[ExecutionOutcome],
+) -> Option<Text> {
+    let apply = Event::join(parts.iter().map(|part| part.event.clone()))?;
+    let is_before_use = |it: &ExecutionOutcome| it.progress.last_completed < Some(StepName::Wait);
+    let stopped = plans.iter().zip(outcomes);
+    let mut stopped = stopped.filter(|(_, it)| it.stop_reason.is_some() && is_before_use(it));
+    stopped.find_map(|(plan, _)| plan.snapshot_key_advice(&apply))
 }

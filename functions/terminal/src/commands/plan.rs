@@ -7,14 +7,16 @@ use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::restore::{Event, Mode, ResolvedRequest, Response};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member, SnapshotId, Zone};
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::event_input::parse_unambiguous_json;
-use etcd_backup_core::model::point::by_time::{is_contradictory, limit_plan, newest_at};
+use etcd_backup_core::model::point::time_limit::check_rollback_time;
+use etcd_backup_operations::aws::time;
+
 use etcd_backup_core::model::restore_tags::id::RestoreId;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::RestoreConfig;
 use etcd_backup_operations::restore::RestoreService;
 
-use super::restore_common::older_stack::send_with_fallback;
 use super::restore_common::related::plan_follow_ups;
 use super::restore_common::risks::RiskFlags;
 use super::restore_common::screens::{RefusalExitPolicy, render_response};
@@ -29,6 +31,7 @@ use crate::output::CliOutput;
 use crate::resolve::resolve_saved_time;
 use crate::session::CliSession;
 use crate::settings::{SettingOverrides, SettingsFlags};
+use crate::times::check_rollback_flag;
 
 /// The help heading for the partial restore flags.
 const PARTIAL_RESTORE_HEADING: &str = "Restoring only some members, or from other snapshots";
@@ -66,7 +69,7 @@ pub(crate) struct PlanCommand {
     /// restore
     #[arg(long)]
     replace: Option<bool>,
-    /// Exits with 1 if the plan is refused
+    /// Exits with 1 if the plan is refused, or EC2 would deny it
     #[arg(long)]
     exit_code: bool,
     /// With --invoke: sends the plan to the `restore` function instead of `plan`. That function
@@ -126,7 +129,7 @@ pub(crate) struct PlanCommand {
 }
 
 #[derive(Debug, Args)]
-#[command(next_help_heading = "New volume settings (default: same as the original volumes)")]
+#[command(next_help_heading = "New volume settings (default: the members' current ones)")]
 struct NewVolumeFlags {
     /// The EBS type of the new volumes, such as gp3 or io2
     #[arg(long, value_name = "TYPE", value_parser = string_parser(), hide_short_help = true)]
@@ -140,7 +143,7 @@ struct NewVolumeFlags {
     /// The provisioned throughput of the new volumes
     #[arg(long, value_name = "MIB/S", hide_short_help = true)]
     throughput: Option<u32>,
-    /// The KMS key that encrypts the new volumes
+    /// The KMS key that encrypts the new volumes, or `snapshot` to keep the snapshots' encryption
     #[arg(long, value_name = "KEY", value_parser = string_parser(), hide_short_help = true)]
     kms_key: Option<String>,
     /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300 MiB/s.
@@ -183,13 +186,18 @@ impl CliCommand for PlanCommand {
             saved.insert(field!(restore.also).as_str().to_owned(), parts);
         }
         let mut saved: Event = parse_event(saved, Event::FIELDS)?;
-        saved.at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
+        let saved_at = resolve_saved_time(saved.at.as_deref(), &self.when)?;
+        let typed_at = std::mem::replace(&mut saved.at, saved_at);
         // Every plan is a dry run, so suggested commands have no flag for it.
         saved.dry_run = None;
         let next_at = session.parse_time_field(field!(restore.next_at), self.next_at.as_deref())?;
         // A flag takes precedence over the same field in the file.
         saved.next_at = next_at.or(saved.next_at);
         let mut event = self.into_event().or(saved);
+        if event.at.is_some() && is_new_cutover(&event) {
+            check_rollback_time(typed_at.as_deref(), time::now())
+                .map_err(OperationError::invalid)?;
+        }
         // Set this first, so that an error while resolving the recovery point can suggest the
         // command.
         session.related.current = CommandLine::from_request(event.clone()).save_to(save.as_deref());
@@ -201,47 +209,27 @@ impl CliCommand for PlanCommand {
                 .resolve_names(&mut event.cluster, &mut event.etcd_cluster, at.as_deref())
                 .await?;
         }
-        let mut older_defaults = Event {
-            etcd_cluster: event.etcd_cluster.clone(),
-            ..Event::default()
-        };
         if let Some(at) = &at {
-            let parts = event.parts();
-            let (listed, time) = session.list_up_to(&parts[0], flag::AT, at).await?;
-            // Only the function can choose between this region's points and the copies, or a point
-            // for each of several etcd clusters.
-            let is_ambiguous =
-                parts.len() > 1 || (event.source_region.is_none() && !listed.copies.is_empty());
-            let points = if is_ambiguous {
-                &[][..]
-            } else {
-                &listed.recovery_points
-            };
-            event = limit_plan(event, points, time);
-            let startable = points.iter().filter(|point| !is_contradictory(point));
-            older_defaults.recovery_point =
-                newest_at(startable, time).map(|point| point.recovery_point.to_string());
+            // The listing gives EC2's clock, to which a relative time refers.
+            let (_, time) = session.list_up_to(&event.parts()[0], flag::AT, at).await?;
+            if is_new_cutover(&event) {
+                check_rollback_flag(at, time::now())?;
+            }
+            event.at = Some(Slot::at(time).to_string());
+            (event.recovery_point, event.next_at) = (None, None);
         }
         session.related =
             plan_follow_ups(CommandLine::from_request(event.clone()), save.as_deref());
 
-        let send = async |event: Event| {
-            if invokes_restore_function {
-                session.invoke_typed("restore", &event).await
-            } else {
-                session.run_operation::<RestoreService>(event).await
-            }
-        };
         // Leave `main` implied, so that the plan can lead to another etcd cluster.
         let as_typed = Event {
             etcd_cluster: named_etcd_cluster,
             ..event.clone()
         };
-        let response = if session.options.invoke {
-            let warn = |note: &str| session.spinner.note(note);
-            send_with_fallback(as_typed, older_defaults, send, warn).await?
+        let response = if invokes_restore_function {
+            session.invoke_typed("restore", &as_typed).await?
         } else {
-            send(as_typed).await?
+            session.run_operation::<RestoreService>(as_typed).await?
         };
         if let Response::Restore(result) = &response.response {
             let pinned = ResolvedRequest::from_plan(&event, result).plan();
@@ -249,6 +237,10 @@ impl CliCommand for PlanCommand {
         }
         render_response(response, session, if_refused)
     }
+}
+
+fn is_new_cutover(event: &Event) -> bool {
+    event.id.is_none() && event.cut_over != Some(false)
 }
 
 impl PlanCommand {

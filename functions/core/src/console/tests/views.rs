@@ -68,7 +68,8 @@ fn overview_links_lost_volumes_to_restore_plan() {
     );
     assert_eq!(
         event,
-        json!({"mode": "plan", "cluster": CLUSTER, "etcd_cluster": "main", "replace": true})
+        json!({"mode": "plan", "cluster": CLUSTER, "etcd_cluster": "main"}),
+        "the plan should ask about the survivor"
     );
 }
 

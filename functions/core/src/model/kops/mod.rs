@@ -5,3 +5,4 @@ pub mod discovery;
 pub mod generation;
 pub mod spec;
 pub mod terraform;
+pub(crate) mod zone_outage;

@@ -150,14 +150,14 @@ pub(crate) struct MemberResources {
 
 /// A volume that still has kops discovery tags.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct TaggedVolume {
+pub(crate) struct TaggedVolume {
     id: VolumeId,
     /// The keys of the volume's discovery tags.
     keys: Vec<String>,
 }
 
 impl TaggedVolume {
-    pub(super) fn new(volume: &Volume) -> Self {
+    pub(crate) fn new(volume: &Volume) -> Self {
         let keys = volume.tags.keys().filter(|key| tags::is_discovery_key(key));
         Self {
             id: volume.id.clone(),
@@ -166,7 +166,7 @@ impl TaggedVolume {
     }
 
     /// Returns the command that removes the volume's discovery tags.
-    pub(super) fn untag_command(&self) -> Shell {
+    pub(crate) fn untag_command(&self) -> Shell {
         let keys: Value = self.keys.iter().map(|key| json!({"Key": key})).collect();
         Shell::new(
             Tool::Aws,

@@ -13,6 +13,7 @@ use super::usable::is_at_or_before;
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
 use crate::model::time_input::parse_time;
+use crate::model::time_input::{ParseTimeError, parse_rollback_time};
 
 /// Parses an event's `at` field. A time without an offset is in UTC.
 pub fn parse_at(input: Option<&str>, now: Timestamp) -> Result<Option<Timestamp>, Text> {
@@ -28,11 +29,21 @@ pub(crate) fn parse_time_field(
     let Some(input) = input else { return Ok(None) };
     match parse_time(input, now, Some(&TimeZone::UTC)) {
         Ok(at) => Ok(Some(at)),
-        Err(reason) => Err(field_error(
-            field,
-            format!("`{}` {reason}", printable::value(input)),
-        )),
+        Err(reason) => Err(time_error(field, input, &reason)),
     }
+}
+
+/// Refuses the `at` of a new restore or recovery if it was [probably not meant](parse_rollback_time).
+pub fn check_rollback_time(input: Option<&str>, now: Timestamp) -> Result<(), Text> {
+    let Some(input) = input else { return Ok(()) };
+    match parse_rollback_time(input, now, Some(&TimeZone::UTC)) {
+        Ok(_) => Ok(()),
+        Err(reason) => Err(time_error(field!(recover.at), input, &reason)),
+    }
+}
+
+fn time_error(field: FieldName, input: &str, reason: &ParseTimeError) -> Text {
+    field_error(field, format!("`{}` {reason}", printable::value(input)))
 }
 
 /// Resolves a valid event's relative times, which would otherwise be later in each suggested event.

@@ -66,6 +66,9 @@ pub(crate) struct RestoredEtcdCluster {
     /// The size of the new volumes in GiB, if they must be larger than the backed-up volumes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub size: Option<u32>,
+    /// The KMS key of the new volumes, if it is not the snapshots'.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<String>,
     /// The members that get new volumes.
     pub members: BTreeMap<Member, MemberIntent>,
     /// The survivor rebuild, or `None` if all members are restored to the recovery point.

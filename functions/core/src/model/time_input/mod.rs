@@ -4,6 +4,8 @@ mod normalize;
 #[cfg(test)]
 mod tests;
 
+use etcd_backup_contract::humanize::format_utc;
+use jiff::SignedDuration;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::fmt::friendly::SpanParser;
 use jiff::fmt::temporal::DateTimeParser;
@@ -11,6 +13,16 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{Timestamp, ToSpan};
 
 use self::normalize::normalize_date;
+
+/// How far the operator's clock may be ahead.
+const MAX_TIME_AHEAD: SignedDuration = SignedDuration::from_mins(5);
+
+/// No time zone is more than 14 hours ahead of UTC, so a local time that is mistaken for UTC seems
+/// to be at least this long ago, if it seems to be yesterday's.
+const MAX_HOURS_WITHOUT_DATE: i64 = 10;
+
+const CORRECT_THE_ZONE: &str = "Check the time zone, and write a date and an offset, as in `2026-12-25 19:00 +01:00`, or \
+     `2h ago`";
 
 /// An error for input that does not identify a single point in time.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -47,6 +59,16 @@ pub enum ParseTimeError {
          `Z` for UTC"
     )]
     NoZone,
+    /// A restore's time is in the future. Holds the current time.
+    #[error("is in the future. It is now {now}. {CORRECT_THE_ZONE}", now = format_utc(*.0))]
+    InFuture(Timestamp),
+    /// A restore's time has no date, and was long ago. Holds the current time.
+    #[error(
+        "has no date, and was last over {MAX_HOURS_WITHOUT_DATE} hours ago. It is now {now}. \
+         {CORRECT_THE_ZONE}",
+        now = format_utc(*.0)
+    )]
+    NeedsDate(Timestamp),
 }
 
 /// Parses an absolute or relative time, using `zone` if the input has no offset.
@@ -97,6 +119,33 @@ pub fn parse_time(
         [first, second] => Err(ParseTimeError::DstOverlap(first, second)),
         _ => Err(ParseTimeError::DstGap),
     }
+}
+
+/// Parses the time to which etcd goes back, and refuses one that was probably not meant. A local
+/// time east of UTC would otherwise select the newest data, or roll back by a day.
+pub fn parse_rollback_time(
+    text: &str,
+    now: Timestamp,
+    zone: Option<&TimeZone>,
+) -> Result<Timestamp, ParseTimeError> {
+    let time = parse_time(text, now, zone)?;
+    if time.duration_since(now) > MAX_TIME_AHEAD {
+        return Err(ParseTimeError::InFuture(now));
+    }
+    if now.duration_since(time) > SignedDuration::from_hours(MAX_HOURS_WITHOUT_DATE)
+        && is_time_of_day(text, now, zone)
+    {
+        return Err(ParseTimeError::NeedsDate(now));
+    }
+    Ok(time)
+}
+
+/// Returns whether the input names no day, so that one can be put before it.
+fn is_time_of_day(text: &str, now: Timestamp, zone: Option<&TimeZone>) -> bool {
+    matches!(
+        parse_time(&format!("today {text}"), now, zone),
+        Ok(_) | Err(ParseTimeError::DstGap | ParseTimeError::DstOverlap(..))
+    )
 }
 
 /// Like [`parse_time`], but only for input with a date, which means the same whenever it is sent.

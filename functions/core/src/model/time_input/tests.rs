@@ -259,3 +259,34 @@ fn absolute_time_accepts_the_formats_of_summaries_and_the_ec2_console() {
         assert_eq!(parse(input), None, "{input}");
     }
 }
+
+#[test]
+fn rollback_refuses_only_times_that_were_probably_not_meant() {
+    let now: Timestamp = "2026-12-25T07:19:00Z".parse().unwrap();
+    let parse = |text| parse_rollback_time(text, now, Some(&TimeZone::UTC));
+    for meant in [
+        "07:00",
+        "21:19",
+        "08:00 +01:00",
+        "2026-12-25 07:24",
+        "yesterday 08:30",
+        "30h ago",
+    ] {
+        assert_eq!(
+            parse(meant),
+            parse_time(meant, now, Some(&TimeZone::UTC)),
+            "{meant}"
+        );
+        assert!(parse(meant).is_ok());
+    }
+    for ahead in ["2026-12-25 07:25", "today 08:30"] {
+        assert_eq!(parse(ahead), Err(ParseTimeError::InFuture(now)), "{ahead}");
+    }
+    for dateless in ["08:30", " 8:30am ", "21:18", "08:30Z"] {
+        assert_eq!(
+            parse(dateless),
+            Err(ParseTimeError::NeedsDate(now)),
+            "{dateless}"
+        );
+    }
+}

@@ -5,6 +5,9 @@ use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claimed_members;
 use crate::model::snapshot::Snapshot;
 
+/// The key with which EBS encrypts a volume if the account has chosen no other.
+pub(crate) const AWS_MANAGED_KEY: &str = "alias/aws/ebs";
+
 /// The EBS default encryption settings of this account and region.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EbsDefaultEncryption {

@@ -12,12 +12,14 @@
 
 pub(crate) mod blockers;
 pub(crate) mod changed_members;
+pub(crate) mod current_settings;
 pub(crate) mod cutover;
 pub mod encryption;
 pub(crate) mod last_backups;
 pub mod member_plan;
 pub(crate) mod membership;
 pub mod new_volume;
+pub(crate) mod newer_data;
 pub(crate) mod old_volumes;
 pub mod overrides;
 pub(crate) mod planned_volume;

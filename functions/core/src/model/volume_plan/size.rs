@@ -7,7 +7,6 @@ use etcd_backup_contract::{field, text};
 use super::source::{RestoreSource, RestoreSources};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::volume::Volume;
-use crate::model::kops::discovery::claiming_volumes;
 
 /// The size that the new volumes need, because an old one was full.
 pub(crate) struct SizeIncrease {
@@ -85,13 +84,9 @@ fn max_backed_up_size(sources: &RestoreSources<'_>) -> u32 {
         .unwrap_or_default()
 }
 
-/// Returns the size in GiB of the restored members' largest live volume, or 0 if there is none.
+/// Returns the size in GiB of the restored members' largest current volume, or 0 if none is known.
 fn max_live_size(sources: &RestoreSources<'_>, volumes: &[Volume]) -> u32 {
-    let mut largest = 0;
-    for member in sources.restored_members() {
-        for volume in claiming_volumes(volumes, &sources.member_ref(member)) {
-            largest = largest.max(volume.size_gib);
-        }
-    }
-    largest
+    let current = sources.current_volumes(volumes);
+    let sizes = current.iter().map(|member| member.volume.size_gib);
+    sizes.max().unwrap_or_default()
 }

@@ -10,7 +10,9 @@ use jiff::Timestamp;
 use crate::model::ec2::fields::with_field_name;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::point::time_limit::check_rollback_time;
 use crate::model::point::time_limit::parse_at;
+use crate::model::volume_plan::overrides::parse_kms_key;
 use crate::recover::proposal::request::{RecoveryRequest, parse_initialization_rate};
 use crate::recover::replacement::ReplacementRequest;
 
@@ -59,6 +61,10 @@ impl RecoverEventOptions {
                 field!(recover.initialization_rate),
                 rate.transpose(),
             )?,
+            kms_key: with_field_name(
+                field!(recover.kms_key),
+                event.kms_key.as_deref().map(parse_kms_key).transpose(),
+            )?,
             replace: event.replace == Some(true),
             again: event.again == Some(true),
             undo: event.undo == Some(true),
@@ -69,6 +75,9 @@ impl RecoverEventOptions {
             id: None,
         };
         check_undo(&request)?;
+        if event.id.is_none() && event.replace_member.is_none() {
+            check_rollback_time(event.at.as_deref(), now)?;
+        }
         Ok(Self {
             cluster,
             replacement: parse_replacement(event, &request)?,
@@ -81,26 +90,13 @@ impl RecoverEventOptions {
     /// meaning later.
     #[must_use]
     pub fn flags(&self, cluster: &Cluster) -> Recover {
-        let request = &self.request;
-        let names: Vec<&str> = request
-            .etcd_clusters
-            .iter()
-            .map(EtcdCluster::as_str)
-            .collect();
         Recover {
-            cluster: Some(cluster.to_string()),
-            etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
             replace_member: self
                 .replacement
                 .as_ref()
                 .map(|replacement| replacement.member.to_string()),
-            at: request.at,
-            initialization_rate: request.initialization_rate,
-            replace: request.replace,
-            again: request.again,
-            undo: request.undo,
             skip_store_check: self.skips_store_check,
-            allow_launch_failures: request.allow_launch_failures,
+            ..self.request.to_command(cluster)
         }
     }
 }
@@ -118,6 +114,7 @@ fn parse_replacement(
             field!(recover.initialization_rate),
             request.initialization_rate.is_some(),
         ),
+        (field!(recover.kms_key), request.kms_key.is_some()),
         (field!(recover.replace), request.replace),
         (field!(recover.again), request.again),
         (field!(recover.undo), request.undo),
@@ -154,6 +151,7 @@ fn check_undo(request: &RecoveryRequest) -> Result<(), Text> {
             field!(recover.initialization_rate),
             request.initialization_rate.is_some(),
         ),
+        (field!(recover.kms_key), request.kms_key.is_some()),
         (field!(recover.replace), request.replace),
         (field!(recover.again), request.again),
     ];

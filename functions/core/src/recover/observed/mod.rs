@@ -23,6 +23,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::groups::{LaunchCapability, ScalingGroup};
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::kops::zone_outage::ZoneOutage;
 use crate::model::raft::{RaftPosition, findings};
 use crate::model::recovery::history;
 use crate::model::recovery::record::RecoveryRecord;
@@ -230,6 +231,10 @@ impl ObservedCluster {
             .iter()
             .flat_map(|name| self.live_volumes(name))
             .collect()
+    }
+
+    pub(crate) fn zone_outages(&self) -> Vec<ZoneOutage<'_>> {
+        ZoneOutage::find_all(&self.cluster, &self.volumes, &self.status_checks)
     }
 
     pub(super) fn etcd_cluster_id(&self, name: &EtcdCluster) -> EtcdClusterId {

@@ -50,8 +50,10 @@ pub(super) fn manual_restore_up_to(etcd_cluster: &EtcdClusterId, limit: Option<T
 }
 
 fn describe_plan(etcd_cluster: &EtcdClusterId, selection: Event) -> Text {
+    // Without a point or a time, the plan may have to ask about a survivor first.
+    let is_chosen = selection != Event::default();
     let plan = Event {
-        replace: Some(true),
+        replace: is_chosen.then_some(true),
         ..etcd_cluster.event(Mode::Plan).or(selection)
     };
     let name = &etcd_cluster.name;

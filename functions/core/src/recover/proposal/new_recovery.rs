@@ -19,7 +19,6 @@ use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::members::{QuorumState, would_not_survive_restart};
-use crate::model::point::time_limit::future_time_warning;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryIntent};
@@ -59,7 +58,7 @@ pub(super) fn propose_new_recovery(
         .filter_map(|target| target.members.warning())
         .collect();
     warnings.extend(replaced);
-    warnings.extend(future_time_warning(proposer.request.at, proposer.now));
+
     for target in &restored {
         warnings.extend(target.points.copies_warning(request.at, *now));
     }

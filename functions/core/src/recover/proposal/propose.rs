@@ -21,7 +21,6 @@ use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::recovery::unfinished::{ExecutionState, UnfinishedRecovery};
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
-use crate::recover::outage::ZoneOutage;
 use crate::recover::points::MAIN;
 
 /// Decides how to handle a request. The timestamp in `id` is used as the current time. A new
@@ -184,7 +183,7 @@ fn propose_resume(
     // Refuse for a zone outage only if the recovery has not begun stopping nodes. After that, it
     // must be able to resume so that it can restore the group sizes.
     if !record.may_have_stopped_nodes()
-        && let Some(outage) = ZoneOutage::find(proposer.observed)
+        && let Some(outage) = proposer.observed.zone_outages().first()
     {
         let message = text![
             outage.message(),

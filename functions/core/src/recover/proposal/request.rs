@@ -3,9 +3,12 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::error::InvalidInput;
+use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 
+use crate::model::ec2::commands;
+use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::restore_tags::id::RestoreId;
@@ -25,6 +28,8 @@ pub struct RecoveryRequest {
     pub at: Option<Timestamp>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     pub initialization_rate: Option<u32>,
+    /// The key that encrypts the new volumes, or `snapshot`.
+    pub kms_key: Option<String>,
     /// Whether to roll back etcd clusters that still have their volumes.
     pub replace: bool,
     /// Whether another recovery may follow one that has just ended.
@@ -55,6 +60,22 @@ impl RecoveryRequest {
             lacks_store: !has_store,
             is_check: true,
             ..Self::default()
+        }
+    }
+
+    /// Returns the command that makes this request again.
+    pub(crate) fn to_command(&self, cluster: &Cluster) -> Recover {
+        let names: Vec<&str> = self.etcd_clusters.iter().map(EtcdCluster::as_str).collect();
+        Recover {
+            etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
+            at: self.at,
+            initialization_rate: self.initialization_rate,
+            kms_key: self.kms_key.clone(),
+            replace: self.replace,
+            again: self.again,
+            undo: self.undo,
+            allow_launch_failures: self.allow_launch_failures,
+            ..commands::recover(cluster)
         }
     }
 

@@ -7,24 +7,25 @@ use etcd_backup_contract::backup;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::warning::Warning;
 use etcd_backup_contract::{links, text};
 
 use super::ambiguous_data::{ensure_live_data_not_replaced, replaced_data_warning};
-use super::manual::quorum_plan_event;
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
-use super::request::RecoveryRequest;
 use super::target::RecoveryTarget;
 use super::unhealthy::refuse_if_unhealthy;
 use super::untagged;
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::{EtcdCluster, Member, Zone};
+use crate::model::ec2::ids::EtcdCluster;
+use crate::model::ec2::ids::MemberRef;
 use crate::model::inventory::missing::ClusterRemains;
+use crate::model::kops::zone_outage::ZoneOutage;
+use crate::model::kops::zone_outage::limit_to_members;
 use crate::model::members::{QuorumState, would_not_survive_restart};
 use crate::model::raft::quorum;
 use crate::model::volume_plan::last_backups::LastBackups;
-use crate::recover::outage::ZoneOutage;
 use crate::recover::points::{MAIN, PointCatalog};
 
 /// Assesses every etcd cluster that the cluster still has.
@@ -56,8 +57,8 @@ pub(super) fn select_targets<'a>(
     let all = etcd_clusters(proposer)?;
     // Check for an outage first: a member in a failed zone is unavailable although it still has its
     // volume.
-    if let Some(outage) = ZoneOutage::find(proposer.observed) {
-        return Err(outage_refusal(proposer, &outage, &all).into());
+    if let Some(outage) = proposer.observed.zone_outages().first() {
+        return Err(outage_refusal(proposer, outage, &all).into());
     }
 
     let mut restored = Vec::new();
@@ -241,7 +242,7 @@ fn nothing_lost_refusal(
     Ok(Refusal::new(RefusalKind::NothingLost, message))
 }
 
-/// Builds the refusal for a suspected zone outage. For a rollback, it suggests a manual restore.
+/// Builds the refusal for a suspected zone outage. It suggests a manual restore without the zone.
 fn outage_refusal(
     proposer: &Proposer<'_>,
     outage: &ZoneOutage<'_>,
@@ -261,52 +262,48 @@ fn outage_refusal(
         ". If the zone is down, read ",
         links::ZONE_LOST
     ];
-    if proposer.request.replace
-        && let Some(plan) = plan_without_zone(proposer, &outage.volume.zone)
-    {
+    let plans = all
+        .iter()
+        .filter_map(|it| plan_without_outage(proposer, it));
+    if let Some(plan) = Event::join(plans) {
         message.push(text![
-            ". To roll back without that zone, ",
+            ". To restore without that zone, ",
             Remedy::send(plan)
         ]);
     }
     Refusal::new(RefusalKind::ZoneImpaired, message)
 }
 
-/// Builds a `plan` event that restores only the members outside `zone`. Returns `None` if they are
-/// not a quorum, or no recovery point matches.
-fn plan_without_zone(proposer: &Proposer<'_>, zone: &Zone) -> Option<Event> {
+/// Returns the request as a manual plan for the members outside the failed zones. Returns `None` if
+/// it does not restore this etcd cluster, or they are no quorum.
+fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Option<Event> {
     let Proposer {
         observed, request, ..
     } = proposer;
-    // `plan` sees only the verdicts stored in tags.
-    let points = PointCatalog::new(
-        observed,
-        &observed.snapshots,
-        &primary_etcd_cluster(request)?,
-    );
-    let point = points.newest_up_to(request.at)?;
-    let zones = LastBackups::from_points(&points.all);
-    let mut elsewhere: Vec<Member> = Vec::new();
-    for (member, snapshot) in point.selected_snapshots() {
-        if zones.current_zone(&snapshot.member_ref, &observed.volumes) != Some(zone) {
-            elsewhere.push(member.clone());
-        }
-    }
-    if elsewhere.len() < quorum(point.expected_members().len()) {
+    let health = observed.assess_members(points.name());
+    if !request.applies_to(points.name()) || !(request.replace || health.needs_recovery()) {
         return None;
     }
-    // Allow attached volumes, because EC2 cannot detach the volume in the failed zone.
-    Some(Event {
-        allow_attached: Some(true),
-        ..quorum_plan_event(&points.etcd_cluster, point.slot, &elsewhere)
-    })
-}
-
-/// Returns `main` if the request covers it, and otherwise the first requested etcd cluster.
-fn primary_etcd_cluster(request: &RecoveryRequest) -> Option<EtcdCluster> {
-    let main = EtcdCluster::parse(MAIN).ok()?;
-    if request.applies_to(&main) {
-        return Some(main);
-    }
-    request.etcd_clusters.first().cloned()
+    let (outages, backups) = (
+        observed.zone_outages(),
+        LastBackups::from_points(&points.all),
+    );
+    let mut members = health.names();
+    let needed = quorum(members.len());
+    members.retain(|member| {
+        let member_ref = MemberRef {
+            etcd_cluster: points.etcd_cluster.clone(),
+            member: member.clone(),
+        };
+        let zone = backups.current_zone(&member_ref, &observed.volumes);
+        outages.iter().all(|it| Some(&it.volume.zone) != zone)
+    });
+    let plan = Event {
+        at: request.at.map(|at| at.to_string()),
+        replace: request.replace.then_some(true),
+        kms_key: request.kms_key.clone(),
+        initialization_rate: request.initialization_rate,
+        ..points.etcd_cluster.event(Mode::Plan)
+    };
+    (members.len() >= needed).then(|| limit_to_members(plan, &members))
 }

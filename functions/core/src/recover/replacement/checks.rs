@@ -18,7 +18,6 @@ use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::store::version::EtcdSemver;
 use crate::recover::observed::ObservedCluster;
 use crate::recover::observed::stores::StoreSpec;
-use crate::recover::outage::ZoneOutage;
 use crate::recover::points::MAIN;
 use crate::recover::stores::control_file_refusals;
 
@@ -38,7 +37,8 @@ pub(super) fn check_no_restore(observed: &ObservedCluster) -> Result<(), Refusal
 }
 
 pub(super) fn check_zones(observed: &ObservedCluster) -> Result<(), Refusal> {
-    let Some(outage) = ZoneOutage::find(observed) else {
+    let outages = observed.zone_outages();
+    let Some(outage) = outages.first() else {
         return Ok(());
     };
     let Volume { id, zone, .. } = outage.volume;

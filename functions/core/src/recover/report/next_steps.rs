@@ -7,6 +7,7 @@ use jiff::SignedDuration;
 
 use crate::model::ec2::commands;
 use crate::model::recovery::record::Milestone;
+use crate::model::volume_plan::overrides::SNAPSHOT_KEY;
 use crate::recover::points::PointCatalog;
 use crate::recover::rollback::rollback_command;
 use crate::recover::run::context::RecoveryContext;
@@ -15,8 +16,10 @@ use crate::recover::stores;
 /// Returns the operator's options. The usual command comes last, where it stays visible.
 pub(super) fn steps(run: RecoveryContext<'_>) -> Vec<Step> {
     let mut options = fallback_advice(run);
+    options.extend(key_advice(run));
     options.extend(undo_advice(run));
     options.extend(resume_or_restart_advice(run));
+
     options.into_iter().map(Step::new).collect()
 }
 
@@ -33,6 +36,30 @@ fn resume_direction(run: RecoveryContext<'_>) -> Way {
         Way::Back => Way::Back,
         Way::Forward => run.record.direction(),
     }
+}
+
+/// Returns the way past a key that does not work. EC2 refuses to create such a volume, or deletes
+/// it, before any node is stopped.
+fn key_advice(run: RecoveryContext<'_>) -> Option<Text> {
+    let record = run.record;
+    let has_key = record.intent.etcd.values().any(|it| it.key.is_some());
+    let has_volumes = record.created_volumes.is_some()
+        && record
+            .members()
+            .iter()
+            .all(|it| it.usable_new_volume(&run.observed.volumes).is_some());
+    if !has_key || has_volumes || record.has_reached_forward(Milestone::Down) {
+        return None;
+    }
+    let recovery = Recover {
+        kms_key: Some(SNAPSHOT_KEY.to_owned()),
+        replace: record.intent.replace,
+        ..record.new_recovery_command(record.intent.at)
+    };
+    Some(text![
+        "If the KMS key cannot be used, keep the snapshots' encryption instead: ",
+        recovery
+    ])
 }
 
 fn undo_advice(run: RecoveryContext<'_>) -> Option<Text> {

@@ -4,7 +4,6 @@ use super::context::RecoveryContext;
 use super::damaged::recheck_damaged_logs;
 use crate::model::recovery::record::{FIRST_STAGE, Milestone, SECOND_STAGE};
 use crate::recover::action::{RecoveryAction, StepStatus};
-use crate::recover::outage::ZoneOutage;
 
 /// Runs the recovery steps in order. Returns `Ok` when only health checks are outstanding.
 pub(super) fn advance_recovery(run: RecoveryContext<'_>) -> StepStatus {
@@ -45,7 +44,7 @@ pub(super) fn advance_recovery(run: RecoveryContext<'_>) -> StepStatus {
 fn prepare(run: RecoveryContext<'_>) -> StepStatus {
     let volumes = run.volumes();
     // The zone may have failed since the operator confirmed.
-    if let Some(outage) = ZoneOutage::find(run.observed) {
+    if let Some(outage) = run.observed.zone_outages().first() {
         return Err(RecoveryAction::stop(outage.message()));
     }
     volumes.snapshot_retired_survivors()?;

@@ -4,6 +4,7 @@ use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::export::Maker;
 use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::point::Verdict;
+use jiff::SignedDuration;
 
 use super::operator::{rollback_request, undo_request};
 use super::simulation::{FIRST_POINT, RecoverySimulation};
@@ -135,8 +136,13 @@ fn pending_point_blocks_only_new_recovery() {
     };
     let mut sim = protokube_cluster();
     let mut started = sim.clone();
+    let earlier = RecoveryRequest {
+        at: Some(sim.now),
+        ..rollback_request()
+    };
+    sim.now += SignedDuration::from_mins(1);
     create_pending_point(&mut sim);
-    let ProposalOutcome::Refused(refusals) = sim.propose(&rollback_request()) else {
+    let ProposalOutcome::Refused(refusals) = sim.propose(&earlier) else {
         panic!("expected a refusal")
     };
     assert_eq!(refusals[0].kind, RefusalKind::SnapshotNotCompleted);

@@ -23,6 +23,7 @@ fn plan_digest(simulation: &mut RecoverySimulation, request: &RecoveryRequest) -
         etcd_cluster: Some("main".to_owned()),
         at: Some("2026-11-23T02:00:00Z".parse().unwrap()),
         initialization_rate: Some(300),
+        kms_key: None,
         replace: true,
         again: true,
         undo: true,

@@ -126,6 +126,8 @@ fn unstartable_point_can_be_restored_and_repaired() {
 fn newer_pending_point_is_not_called_damaged() {
     let mut sim = with_unstartable(&[]);
     sim.aws.snapshots.last_mut().unwrap().state = SnapshotState::Pending;
+    // Until then, the operator is asked whether to wait for it.
+    sim.now += jiff::SignedDuration::from_mins(30);
     let output = response_text(&sim.expect_proposal(&rollback_request()).response);
     assert!(
         output.contains("still pending") && !output.contains("damaged or blank"),

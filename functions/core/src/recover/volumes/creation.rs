@@ -197,6 +197,7 @@ impl RecoveryVolumes<'_> {
             snapshots: &observed.snapshots,
             encryption: observed.encryption.as_ref(),
             settings: &settings.restore,
+            kms_key: None,
         };
         let mut members = Vec::new();
         for (member, intent) in &restored.members {
@@ -209,6 +210,7 @@ impl RecoveryVolumes<'_> {
         }
         let overrides = VolumeOverrides {
             size: restored.size,
+            kms_key: restored.key.clone(),
             initialization_rate: record.intent.rate,
             ..VolumeOverrides::default()
         };

@@ -87,10 +87,13 @@ pub(super) fn warnings(
     let Some(diagnosis) = &situation.diagnosis else {
         return Vec::new();
     };
+    // Until `replace` is set, the suggestion asks about a survivor.
+    let is_asked =
+        diagnosis.health.can_rebuild() && !situation.request.replace && !situation.is_failover();
     let mut warnings = Vec::from_iter(diagnosis.health.warning());
     for advice in untagged_volumes(situation)
         .into_iter()
-        .chain(surviving_volumes(diagnosis))
+        .chain(surviving_volumes(diagnosis).filter(|_| !is_asked))
         .chain(retired_volumes(situation, selection))
     {
         warnings.push(

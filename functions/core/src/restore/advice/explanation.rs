@@ -11,6 +11,7 @@ use super::joint_offer::{Joining, describe_offers};
 use super::offer::{Offer, Suggestion};
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
+use super::suggestion::data_refusal;
 use super::suggestion::{suggest, suggest_without_plan};
 use super::{diagnosis, other_history, skipped, split_zones};
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
@@ -31,6 +32,8 @@ pub(crate) struct PlanAdvice {
     pub lacks_permission_check: bool,
     /// What the operator should do before or instead of following the steps.
     pub suggestion: Option<Text>,
+    /// Why the plan's data gets no `apply`, if `suggestion` gives a reason.
+    pub data_refusal: Option<Refusal>,
     /// Whether `suggestion` advises a repair, no restore, or another region's data.
     pub is_discouraged: bool,
     /// Whether the etcd cluster needs a restore, or the operator has asked for a rollback.
@@ -55,6 +58,9 @@ impl PlanAdvice {
         let choice = RestoreChoice::new(situation, Some(selection));
         let others = OtherEtcdClusters::find(&choice);
         let suggested = suggest(situation, selection, stages, refusals, &others);
+        let data_refusal = suggested
+            .as_ref()
+            .and_then(|it| data_refusal(it, situation, selection, refusals));
         let is_discouraged = match &suggested {
             Some(Suggestion::NoRestore(_)) => true,
             Some(Suggestion::Plan(offer)) => {
@@ -73,9 +79,13 @@ impl PlanAdvice {
             None => (None, None),
         };
         let is_in_doubt = suggestion.is_some() || other_history::refusal(situation).is_some();
-        let cut_over = situation.request.cut_over;
+        let cutover = situation
+            .request
+            .cut_over
+            .then(|| CutoverFacts::new(situation, selection, plans, stages, &others));
         let mut highlights = diagnosis::describe(situation, selection);
         highlights.split_zones = split_zones::gist(situation, &plans.restored);
+        highlights.has_running_node = cutover.as_ref().is_some_and(|it| !it.detaching.is_empty());
         if situation.diagnosis.is_some() {
             highlights.others = others.describe(highlights.state);
             // Joining only once the nodes have stopped cannot loop with "plan only this one".
@@ -91,8 +101,8 @@ impl PlanAdvice {
             highlights,
             is_discouraged,
             repair_steps: situation.repair_steps(),
-            cutover: cut_over
-                .then(|| CutoverFacts::new(situation, selection, plans, stages, &others)),
+            cutover,
+            data_refusal,
             lacks_permission_check: false,
             suggestion,
             is_wanted: situation.request.replace

@@ -6,6 +6,7 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
 use jiff::Timestamp;
 
+use super::loss;
 use super::offer::Offer;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
@@ -75,6 +76,12 @@ fn describe_other_points(own: &[Offer], joining: &[Offer]) -> Option<Text> {
 
 /// Returns the advice to send one event for the request's `own` etcd clusters and those that join.
 pub(super) fn describe_offers(own: &[Offer], joining: &Joining) -> Text {
+    let all: Vec<&Offer> = own.iter().chain(&joining.offers).collect();
+    if own.iter().any(|it| it.loss.is_some() && !it.is_rehearsal)
+        && let Some(question) = loss::ask(&all)
+    {
+        return question;
+    }
     let mut sentences = explain(own, &joining.offers);
     sentences.extend(joining.describe_limit());
     sentences.extend(describe_other_points(own, &joining.offers));

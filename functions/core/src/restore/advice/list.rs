@@ -17,6 +17,7 @@ use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::listing::Ec2Listing;
+use crate::model::members::HealthSignals;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
@@ -83,8 +84,10 @@ pub fn suggest_restore(
         foreign: settings.foreign,
         now,
     };
+    let signals = HealthSignals::from_volumes(&listing.volumes);
+    let evidence = ClusterEvidence::collect(signals, &listing.snapshots, &id, now);
     let mut suggestion = match history {
-        HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise()?,
+        HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(&evidence.own)?,
         HistoryChoice::Both(copies) => {
             return Some(text![
                 "Two regions have usable data: ",
@@ -93,12 +96,12 @@ pub fn suggest_restore(
                 Remedy::send(id.event(Mode::Plan))
             ]);
         }
-        HistoryChoice::Local => match advisor.advise() {
+        HistoryChoice::Local => match advisor.advise(&evidence.own) {
             Some(suggestion) => suggestion,
             None => return suggest_unusable_point(newest, &advisor),
         },
     };
-    let evidence = ClusterEvidence::collect(&listing.volumes, &listing.snapshots, &id, now);
+
     if let Suggestion::Plan(offer) = &mut suggestion {
         offer.is_rehearsal = !evidence.own.needs_restore(history.copies());
         if offer.follows_proven_wipe(&evidence.own) {

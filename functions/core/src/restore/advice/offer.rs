@@ -7,6 +7,7 @@ use etcd_backup_contract::restore::{Event, ResolvedRequest, foreign_snapshot_cau
 use etcd_backup_contract::{field, humanize, text};
 use jiff::Timestamp;
 
+use super::loss::Loss;
 use super::question::Question;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
@@ -28,6 +29,8 @@ pub(crate) struct Offer {
     pub verify: Option<Slot>,
     /// Whether nothing calls for a restore, so that the event only shows a rollback.
     pub is_rehearsal: bool,
+    /// The data that the restore would lose. The event then leaves that decision open.
+    pub loss: Option<Loss>,
 }
 
 /// What the operator should do about one etcd cluster, other than follow a plan's steps.
@@ -98,10 +101,13 @@ impl<'a> Advisor<'a> {
     }
 
     /// Returns the advice to restore the recommended data, which also names any that it skips.
-    pub(crate) fn advise(&self) -> Option<Suggestion> {
+    pub(crate) fn advise(&self, evidence: &EtcdClusterEvidence<'_>) -> Option<Suggestion> {
         let best = self.catalog.recommend(self.wanted)?;
         if let Some(question) = self.question(&best) {
             return Some(question.into());
+        }
+        if let Some(offer) = self.ask_about_loss(evidence, best.entry) {
+            return Some(offer.into());
         }
         let mut offer = self.offer(&best);
         let mut description = describe(&best, self.now);
@@ -259,6 +265,7 @@ impl Offer {
             explanations: Vec::new(),
             verify: None,
             is_rehearsal: false,
+            loss: None,
         }
     }
 
@@ -284,7 +291,7 @@ impl Offer {
 
     /// Adds `replace`, with a further caution unless the etcd cluster `needs_restore`.
     pub(crate) fn replace(&mut self, needs_restore: bool) {
-        if self.event.replace.replace(true).is_some() {
+        if self.loss.is_some() || self.event.replace.replace(true).is_some() {
             return;
         }
         let replace = field!(restore.replace);

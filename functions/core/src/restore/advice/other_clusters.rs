@@ -438,6 +438,10 @@ fn next_plan(
     if best.rival.is_some() || (best.is_searching && has_rival) {
         return own_plan;
     }
+    // The joint plan asks.
+    if let Some(offer) = advisor.ask_about_loss(other, best.entry) {
+        return NextPlan::Joinable(offer);
+    }
     let mut offer = advisor.offer(&best);
     if best.members.len() < best.entry.member_count && !best.is_searching {
         offer.explanations.insert(0, describe(&best, advisor.now));

@@ -1,19 +1,23 @@
-//! Warns if a plan separates a node's volumes from those of an etcd cluster that it leaves out.
+//! Keeps a plan from separating a node's volumes from those of an etcd cluster that it leaves out.
 
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
+use crate::model::catalog::DataRequest;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef, Zone};
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::volume_plan::last_backups::LastBackups;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::restore::evidence::EtcdClusterEvidence;
+use crate::restore::request::validated::AllowedRisk;
 use crate::restore::situation::Situation;
 
 /// A restored member's namesake in another etcd cluster, which stays in another zone.
@@ -21,45 +25,70 @@ struct Split<'a> {
     restored: &'a MemberRestorePlan,
     namesake: MemberRef,
     zone: Zone,
+    /// Whether the plan is refused for this. The other etcd cluster must have data to restore.
+    is_refused: bool,
 }
 
-/// Returns a warning for each volume that would be out of its node's reach.
-pub(crate) fn warnings(situation: &Situation<'_>, members: &[MemberRestorePlan]) -> Vec<Warning> {
-    let splits = find_splits(situation, members);
+/// Refuses the volumes that would be out of their nodes' reach, with the event that moves all.
+pub(crate) fn refusal(situation: &Situation<'_>, members: &[MemberRestorePlan]) -> Option<Refusal> {
+    let mut splits = find_splits(situation, members);
+    splits.retain(|split| split.is_refused);
+    let first = splits.first()?.describe();
+
     let plan = situation.resolved.plan();
     let mut joining: BTreeMap<&EtcdClusterId, Event> = BTreeMap::new();
     for Split {
         restored, namesake, ..
     } in &splits
     {
-        let part = joining.entry(&namesake.etcd_cluster).or_insert(Event {
-            replace: Some(true),
+        let id = &namesake.etcd_cluster;
+        let mut others = situation.evidence.others.iter();
+        let must_ask =
+            others.any(|it| it.health.etcd_cluster == *id && it.health.has_data_to_keep());
+        let part = joining.entry(id).or_insert(Event {
+            replace: (!must_ask).then_some(true),
             allow_attached: plan.allow_attached,
-            ..namesake.etcd_cluster.event(Mode::Plan)
+            ..id.event(Mode::Plan)
         });
         let zones = part.zones.get_or_insert_default();
         zones.insert(namesake.member.to_string(), restored.new.zone.to_string());
     }
-    let joint = plan.with_parts(joining.into_values());
+    let message = text![
+        first,
+        ". To restore both in one zone, which rolls both back, ",
+        Remedy::send(plan.with_parts(joining.into_values()))
+    ];
+    Some(Refusal::new(RefusalKind::ZonesSplit, message))
+}
 
-    let mut warnings = Vec::new();
-    for split in &splits {
-        let (own, new_zone) = (&split.restored.member_ref, &split.restored.new.zone);
+/// Returns a warning for each such volume that the plan creates anyway.
+pub(crate) fn warnings(situation: &Situation<'_>, members: &[MemberRestorePlan]) -> Vec<Warning> {
+    let splits = find_splits(situation, members).into_iter();
+    let accepted = splits.filter(|split| !split.is_refused);
+    let warning = |split: Split<'_>| {
+        let own = &split.restored.member_ref;
+        own.warning(WarningType::NewVolumeDiffers, split.describe())
+    };
+    accepted.map(warning).collect()
+}
+
+impl Split<'_> {
+    fn describe(&self) -> Text {
+        let (own, new_zone) = (&self.restored.member_ref, &self.restored.new.zone);
         let (member, name) = (&own.member, &own.etcd_cluster.name);
-        let (other, zone) = (&split.namesake.etcd_cluster.name, &split.zone);
-        let message = text![
-            "member {member} of etcd {name} gets its volume in {new_zone}, but that of etcd {other} \
-             stays in {zone}. No node can attach both. To plan the restore of both in one zone, ",
-            Remedy::send(joint.clone())
-        ];
-        warnings.push(own.warning(WarningType::NewVolumeDiffers, message));
+        let (other, zone) = (&self.namesake.etcd_cluster.name, &self.zone);
+        text![
+            "Member {member} of etcd {name} gets its volume in {new_zone}, but that of etcd \
+             {other} stays in {zone}. No node can attach both"
+        ]
     }
-    warnings
 }
 
 /// Returns the warnings' gist, as a whole sentence.
 pub(super) fn gist(situation: &Situation<'_>, members: &[MemberRestorePlan]) -> Option<String> {
-    let splits = find_splits(situation, members).into_iter();
+    let splits = find_splits(situation, members)
+        .into_iter()
+        .filter(|it| !it.is_refused);
     let mut names: Vec<_> = splits.map(|it| it.namesake.etcd_cluster.name).collect();
     names.dedup();
     if names.is_empty() {
@@ -81,6 +110,9 @@ fn find_splits<'a>(situation: &Situation<'_>, members: &'a [MemberRestorePlan]) 
         if situation.parts.contains(id) || other.lifecycle == Lifecycle::Deleted {
             continue;
         }
+        let is_refused = situation.diagnosis.is_some()
+            && !situation.request.allows(AllowedRisk::SplitZones)
+            && other.catalog.recommend(&DataRequest::default()).is_some();
         let backups = LastBackups::from_points(&other.points);
         for restored in members {
             let namesake = MemberRef {
@@ -97,6 +129,7 @@ fn find_splits<'a>(situation: &Situation<'_>, members: &'a [MemberRestorePlan]) 
                     restored,
                     namesake,
                     zone,
+                    is_refused,
                 });
             }
         }

@@ -13,6 +13,8 @@ use super::diagnosis::untagged_volumes;
 use super::offer::{self, Offer, Suggestion};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
+use super::zone_outage;
+use crate::model::catalog::DataRequest;
 use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::volume_plan::stages::Stages;
@@ -49,18 +51,109 @@ pub(super) fn suggest(
     if let Some(suggestion) = use_copies(situation) {
         return Some(suggestion);
     }
-    match better_data(refusals, situation, selection) {
-        Some(best) if best.rival.is_some() => {
-            situation.advisor().question(&best).map(Suggestion::from)
-        }
+    let best = better_data(refusals, situation, selection);
+    if let Some(question) = best
+        .as_ref()
+        .and_then(|it| situation.advisor().question(it))
+    {
+        return Some(question.into());
+    }
+    if let Some(offer) = ask_about_loss(situation, selection) {
+        return Some(offer.into());
+    }
+    match best {
         Some(best) => Some(offer_better_data(&best, situation, selection).into()),
         None if is_discarded(situation, selection) => Some(Suggestion::Other(text![
             "Decide whether you want this data. It was discarded, but no other is usable. To \
              restore it anyway, put its time in ",
             field!(restore.recovery_point)
         ])),
-        None => resolve_refusals(refusals, situation, selection).map(Suggestion::from),
+        None => resolve_refusals(refusals, situation, selection)
+            .map(Suggestion::from)
+            .or_else(|| move_together(refusals)),
     }
+}
+
+fn move_together(refusals: &[Refusal]) -> Option<Suggestion> {
+    let split = refusals
+        .iter()
+        .find(|it| it.kind == RefusalKind::ZonesSplit)?;
+    Some(Suggestion::Other(split.message.clone()))
+}
+
+fn ask_about_loss(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Option<Offer> {
+    situation
+        .diagnosis
+        .as_ref()
+        .filter(|_| !situation.is_failover())?;
+    let selected = selection.entry(situation.catalog())?;
+    let own = &situation.evidence.own;
+    situation.advisor().ask_about_loss(own, selected)
+}
+
+/// Returns why the plan gets no `apply`, given its suggestion. An operator who has named the data
+/// has chosen it, but not that a volume's newer data may go.
+pub(super) fn data_refusal(
+    suggestion: &Suggestion,
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+    refusals: &[Refusal],
+) -> Option<Refusal> {
+    situation.diagnosis.as_ref()?;
+    let is_open = situation.is_open();
+    let is_claimed = is_refused(refusals, RefusalKind::MemberClaimed);
+    let has_question = match suggestion {
+        Suggestion::Question(_) => is_open,
+        Suggestion::Plan(offer) => offer.loss.is_some() && (is_open || is_claimed),
+        Suggestion::NoRestore(_) | Suggestion::Other(_) => false,
+    };
+    if has_question {
+        let message = "the data to restore has not been chosen";
+        return Some(Refusal::new(RefusalKind::ChoiceRequired, message));
+    }
+    if !is_open {
+        return None;
+    }
+    let message = if matches!(suggestion, Suggestion::NoRestore(_)) && !situation.request.replace {
+        text!["etcd can keep its data without a restore"]
+    } else if use_copies(situation).is_some() {
+        text!["another region's data is recommended"]
+    } else if is_discarded(situation, selection) {
+        text![
+            "this data was discarded. To restore it anyway, ",
+            Remedy::send(situation.resolved.plan())
+        ]
+    } else if better_data(refusals, situation, selection)
+        .is_some_and(|best| !is_merely_unverified(&best, situation, selection, refusals))
+    {
+        text![
+            "this data is not recommended as it is. To restore it anyway, put its time in ",
+            field!(restore.recovery_point)
+        ]
+    } else {
+        return None;
+    };
+    Some(Refusal::new(RefusalKind::NotRecommended, message))
+}
+
+/// Returns whether the plan has the recommended data, which would also be chosen without verifying
+/// anything.
+fn is_merely_unverified(
+    best: &Recommendation<'_>,
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+    refusals: &[Refusal],
+) -> bool {
+    let catalog = situation.catalog();
+    let without_verification = catalog.recommend(&DataRequest {
+        declines_verification: true,
+        ..situation.wanted.clone()
+    });
+    let is_best = |entry: &DataEntry| std::ptr::eq(entry, best.entry);
+    !best.is_searching
+        && selection.entry(catalog).is_some_and(is_best)
+        && without_verification.is_some_and(|it| is_best(it.entry))
+        && restores_as_recommended(best, refusals, situation, selection)
 }
 
 /// Returns the same advice for a request that selects no snapshots.
@@ -81,7 +174,7 @@ pub(super) fn suggest_without_plan(
     }
     use_copies(situation).or_else(|| {
         situation.diagnosis.as_ref()?;
-        situation.advisor().advise()
+        situation.advisor().advise(&situation.evidence.own)
     })
 }
 
@@ -93,7 +186,12 @@ fn use_copies(situation: &Situation<'_>) -> Option<Suggestion> {
     let is_open = situation.copies.is_none()
         && request.apply.is_none()
         && request.selector.snapshot_ids().is_empty();
-    is_open.then(|| situation.advisor().with_copies(copies).advise())?
+    is_open.then(|| {
+        situation
+            .advisor()
+            .with_copies(copies)
+            .advise(&situation.evidence.own)
+    })?
 }
 
 /// Returns whether `latest` has selected data that this cluster's operator has discarded.
@@ -332,7 +430,11 @@ fn resolve_refusals(
         }
         kinds.push(refusal.kind);
         match refusal.kind {
-            RefusalKind::VolumeAttached => {}
+            RefusalKind::VolumeAttached => zone_outage::allow_stuck_volumes(&mut offer, situation),
+            RefusalKind::ZonesSplit => {}
+            RefusalKind::ZoneImpaired => {
+                zone_outage::leave_out_zone(&mut offer, situation, &selection.sources)?;
+            }
             RefusalKind::Foreign => offer.allow_foreign(),
             RefusalKind::MemberClaimed if !situation.request.replace => {
                 offer.replace(situation.needs_restore());

@@ -22,7 +22,7 @@ const DIGEST_VERSION: u8 = 2;
 
 /// Extracts the parts of a plan that its apply event must carry.
 pub(super) fn confirmed_plan(plan: &RestorePlan, observed: &RestoreObservation) -> ConfirmedPlan {
-    let digest = if observed.encryption_error.is_some() {
+    let digest = if observed.encryption_error.is_some() && !has_requested_key(plan) {
         digest(&without_encryption(plan, Some(UNKNOWN_KEY)), &plan.retire)
     } else {
         digest(plan, &plan.retire)
@@ -129,7 +129,7 @@ fn matches_digest(
     if matches(plan) {
         return true;
     }
-    if plan.apply.kms_key.is_some() {
+    if has_requested_key(plan) {
         return false;
     }
     // Version 0.9 predicted no encryption if either lookup was denied.
@@ -155,6 +155,10 @@ fn with_dlm_tag(plan: &RestorePlan, observed: &RestoreObservation) -> [RestorePl
         add_marker(&mut at_creation.members[index].new.custom_tags);
     }
     [at_cutover, at_creation]
+}
+
+fn has_requested_key(plan: &RestorePlan) -> bool {
+    plan.members.iter().any(|it| it.new.kms_key.is_some())
 }
 
 fn without_encryption(plan: &RestorePlan, key: Option<&str>) -> RestorePlan {

@@ -20,9 +20,7 @@ use crate::model::volume_plan::membership::{
     live_volume_refusals, omitted_members_warning, rollback_refusal, rollback_risk,
 };
 use crate::model::volume_plan::source::RestoreSources;
-use crate::model::volume_plan::warnings::{
-    changed_settings_warnings, encryption_warnings, volume_difference_warnings,
-};
+use crate::model::volume_plan::warnings::volume_difference_warnings;
 use crate::restore::advice::split_zones;
 use crate::restore::advice::steps::stranded::StrandedVolumes;
 use crate::restore::request::validated::AllowedRisk;
@@ -74,7 +72,7 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
         volumes,
         ..
     } = *context;
-    let overrides = &request.overrides;
+
     let mut warnings = Vec::new();
     if !request.cut_over {
         return warnings;
@@ -83,7 +81,7 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
     if let Some(changed) = ChangedMembers::find(volumes, &request.id, sources) {
         warnings.push(changed.warning());
     }
-    warnings.extend(encryption_warnings(&plans.restored, sources, overrides));
+
     if request.allows(AllowedRisk::Rollback)
         && let Some(risk) = rollback_risk(volumes, sources)
     {
@@ -96,13 +94,8 @@ pub(super) fn warnings(context: &RestoreContext<'_>, plans: &MemberRestorePlans)
     }
     warnings.extend(blank_volume_warning(context));
     warnings.extend(split_zones::warnings(context.situation, &plans.restored));
-    warnings.extend(volume_difference_warnings(sources, volumes, overrides));
-    warnings.extend(changed_settings_warnings(
-        sources,
-        &plans.restored,
-        volumes,
-        overrides,
-    ));
+    warnings.extend(volume_difference_warnings(sources, volumes));
+
     if request.allows(AllowedRisk::Attached) {
         warnings.extend(attached_volume_warnings(context, plans));
     }

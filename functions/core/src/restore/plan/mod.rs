@@ -12,6 +12,7 @@ pub(crate) mod planner;
 pub(crate) mod progress;
 pub(crate) mod restore_plan;
 mod resume;
+mod settings;
 mod shared_zones;
 mod stages;
 mod zones;

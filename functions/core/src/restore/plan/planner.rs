@@ -6,7 +6,6 @@ use etcd_backup_contract::advice::field_error;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::field;
 use etcd_backup_contract::restore::Acceptance;
-use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
 use super::confirmation::{confirmed_plan, enforce_confirmed_plan};
@@ -17,23 +16,23 @@ use super::members::{plan_restored_members, plan_retire_only_members};
 use super::phase::RestorePhase;
 use super::restore_plan::RestorePlan;
 use super::resume::{check_can_create_volumes, check_legacy_apply_started, with_undo_advice};
+use super::settings::derive_settings;
 use super::shared_zones::refuse_split_nodes;
 use super::stages::{StagePlan, plan_stages};
 use super::{cutover, later_stage, zones};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
-use crate::model::ec2::volume::Volume;
 use crate::model::kops::generation::KopsGeneration;
 use crate::model::settings::RestoreSettings;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestorePlans};
 use crate::model::volume_plan::planned_volume::{VolumePurpose, VolumeTemplate};
-use crate::model::volume_plan::size::{size_exceeds_spec_warning, size_increase_if_full};
-use crate::model::volume_plan::source::RestoreSources;
 use crate::model::volume_plan::stages::Stages;
 use crate::model::volume_plan::warnings::{
     custom_tag_warnings, discovery_warning, predict_discovery,
 };
 use crate::restore::advice::explanation::{PlanAdvice, selection_warnings, with_advice};
 use crate::restore::advice::other_history;
+use crate::restore::advice::steps::settings::settings_steps;
+use crate::restore::advice::{split_zones, zone_outage};
 use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
@@ -98,7 +97,11 @@ pub fn plan_parts(
             .map(Result::as_mut)
             .collect::<Result<Vec<_>, _>>()
     {
-        refuse_split_nodes(&mut plans);
+        let is_allowed =
+            |(_, request): &(_, &RestoreRequest)| request.allows(AllowedRisk::SplitZones);
+        if !parts.iter().any(is_allowed) {
+            refuse_split_nodes(&mut plans);
+        }
     }
     plans
 }
@@ -125,11 +128,18 @@ fn plan_part(
     check_legacy_apply_started(request, &observed.volumes)?;
     let etcd_cluster = target_etcd_cluster(request, observed, settings)?;
     let snapshots = observed.snapshots.classified();
-    let evidence = ClusterEvidence::collect(&observed.volumes, snapshots, &etcd_cluster, now);
+    let evidence =
+        ClusterEvidence::collect(observed.signals(request), snapshots, &etcd_cluster, now);
     // The recovery point may have been pruned after the restore started.
     let with_undo = |refusal| with_undo_advice(refusal, observed, request, &etcd_cluster);
     let history = SelectedHistory::new(request, observed, &etcd_cluster).map_err(with_undo)?;
-    let selection = select(&history.request, &history.observed, settings, now);
+    let selection = select(
+        &history.request,
+        &history.observed,
+        &evidence.own.catalog,
+        settings,
+        now,
+    );
     let situation = Situation::new(
         &history,
         &observed.snapshots,
@@ -159,10 +169,8 @@ fn plan_selection(
     let sources = &selection.sources;
     let staging = plan_stages(request, selection)?;
 
-    // Work on a copy of the request, because `resolve_size` may add a larger size for the new
-    // volumes.
     let mut request = request.clone();
-    let size_warning = resolve_size(&mut request, sources, &observed.volumes);
+    let derived = derive_settings(&mut request, sources, observed);
     let context = RestoreContext {
         request: &request,
         sources,
@@ -192,7 +200,7 @@ fn plan_selection(
     ));
 
     let mut warnings = selection_warnings(situation, selection);
-    warnings.extend(size_warning);
+    warnings.extend(derived.warning);
     warnings.extend(staging.warning);
     if phase != RestorePhase::LaterStage {
         warnings.extend(custom_tag_warnings(&sources.etcd_cluster, &plans.restored));
@@ -243,26 +251,13 @@ fn plan_selection(
         &staging.stages,
         &plan.refusals,
     );
+    if let Some(cutover) = &mut plan.advice.cutover {
+        cutover.settings = settings_steps(&plans.restored, sources, &derived.unmatched);
+    }
+    if let Some(refusal) = plan.advice.data_refusal.clone() {
+        plan.refuse_data(refusal);
+    }
     Ok(plan)
-}
-
-/// Adds a larger `size` to the request if `verify` found a volume full and the event gives no size.
-/// Returns the warning about larger volumes. An apply request is left unchanged, because it must do
-/// what its plan showed, whatever `verify` has found since.
-fn resolve_size(
-    request: &mut RestoreRequest,
-    sources: &RestoreSources<'_>,
-    volumes: &[Volume],
-) -> Option<Warning> {
-    if request.apply.is_some() || !request.cut_over {
-        return None;
-    }
-    if let Some(size) = request.overrides.size {
-        return size_exceeds_spec_warning(size, sources, volumes);
-    }
-    let increase = size_increase_if_full(sources, volumes)?;
-    request.overrides.size = Some(increase.size_gib);
-    Some(increase.warning)
 }
 
 fn volume_template<'a>(
@@ -327,6 +322,8 @@ fn phase_refusals(
         RestorePhase::CreatingVolumes => {
             let mut refusals = selection.refusals.clone();
             refusals.extend(zones::refusal(context));
+            refusals.extend(zone_outage::refusal(context.situation, context.sources));
+            refusals.extend(split_zones::refusal(context.situation, members));
             refusals.extend_from_slice(&staging.refusals);
             refusals.extend(cutover::refusals(context));
             refusals

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Acceptance, Event, ResolvedRequest};
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::warning::WarningType;
 use jiff::SignedDuration;
 use jiff::Timestamp;
 
@@ -17,6 +20,7 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::model::volume_plan::member_plan::{
     MemberRestorePlan, MemberRestoreState, NewVolumeIds, RetireOnlyPlan,
 };
+use crate::model::volume_plan::overrides::SNAPSHOT_KEY;
 use crate::restore::advice::explanation::PlanAdvice;
 
 /// The complete plan for a manual restore.
@@ -91,6 +95,37 @@ impl RestorePlan {
     pub fn add_dry_run(&mut self, objections: Vec<Warning>) {
         self.advice.highlights.is_permitted = objections.is_empty();
         self.warnings.extend(objections);
+    }
+
+    /// Returns the way past a key that does not work, if the plan asks for another than the
+    /// snapshots'.
+    #[must_use]
+    pub fn snapshot_key_advice(&self, apply: &Event) -> Option<Text> {
+        self.members.iter().find(|it| it.new.kms_key.is_some())?;
+        let parts = apply.to_plan().parts().into_iter().map(|part| Event {
+            kms_key: Some(SNAPSHOT_KEY.to_owned()),
+            ..part
+        });
+        Some(text![
+            "If the KMS key cannot be used, keep the snapshots' encryption instead: ",
+            Remedy::send(Event::join(parts)?)
+        ])
+    }
+
+    pub(crate) fn is_denied(&self) -> bool {
+        let mut warnings = self.warnings.iter();
+        warnings.any(|warning| warning.kind == WarningType::ApplyWouldFail)
+    }
+
+    /// Withholds the `apply` event, unless another refusal already does. A question replaces the
+    /// refusals that would answer it in passing.
+    pub(super) fn refuse_data(&mut self, refusal: Refusal) {
+        if refusal.kind == RefusalKind::ChoiceRequired {
+            self.refusals.retain(|it| it.message.action_count() == 0);
+        } else if !self.can_apply_once_detached() {
+            return;
+        }
+        self.refusals.insert(0, refusal);
     }
 
     /// Returns the volumes created by earlier attempts.

@@ -3,6 +3,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 
@@ -39,7 +40,8 @@ pub(super) fn refuse_split_nodes(plans: &mut [&mut RestorePlan]) {
             Remedy::send(corrected.clone())
         ];
         let plan = &mut *plans[index];
-        plan.refusals.push(Refusal::invalid(&advice));
+        plan.refusals
+            .push(Refusal::new(RefusalKind::ZonesSplit, &advice));
         plan.advice.zone_correction.get_or_insert(advice);
     }
 }

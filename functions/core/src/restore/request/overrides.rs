@@ -5,8 +5,10 @@ use etcd_backup_contract::field;
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::restore::Event;
 
+use crate::model::ec2::fields::with_field_name;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::volume_plan::overrides::VolumeOverrides;
+use crate::model::volume_plan::overrides::parse_kms_key;
 
 /// The valid EBS volume types.
 const VOLUME_TYPES: [&str; 9] = [
@@ -33,20 +35,16 @@ pub(super) fn parse_overrides(event: &Event) -> Result<VolumeOverrides, Text> {
             format!("is not a whole number of MiB/s from {min} to {max}"),
         ));
     }
-    if event.kms_key.as_deref() == Some("") {
-        return Err(field_error(
-            field!(restore.kms_key),
-            "is empty; omit it to use the snapshot's own key",
-        ));
-    }
-    Ok(VolumeOverrides {
+    let kms_key = event.kms_key.as_deref().map(parse_kms_key).transpose();
+    let overrides = VolumeOverrides {
         volume_type: event.volume_type.clone(),
         size: event.size,
         iops: event.iops,
         throughput: event.throughput,
-        kms_key: event.kms_key.clone(),
         initialization_rate: event.initialization_rate,
-    })
+        ..VolumeOverrides::default()
+    };
+    Ok(overrides.with_key_field(with_field_name(field!(restore.kms_key), kms_key)?))
 }
 
 /// Refuses 0, and a number that is too large for EC2's API, which takes an `i32`.

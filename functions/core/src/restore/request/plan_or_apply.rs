@@ -19,6 +19,7 @@ use super::validated::{
 use crate::model::ec2::fields::{parse_etcd_cluster_id, parse_source_region, parse_zone};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
+use crate::model::point::time_limit::check_rollback_time;
 use crate::model::point::time_limit::parse_time_field;
 use crate::model::restore_tags::id::RestoreId;
 
@@ -41,6 +42,8 @@ pub(super) fn plan_request(
     reject_apply_only_fields(event, &selector)?;
     if !should_cut_over(event) {
         reject_retirement_fields(event, no_cutover_text())?;
+    } else if event.id.is_none() {
+        check_rollback_time(event.at.as_deref(), now)?;
     }
     Ok(RestoreRequest {
         id,
@@ -254,6 +257,8 @@ fn allowed_risks(event: &Event) -> BTreeSet<AllowedRisk> {
         (AllowedRisk::Unordered, event.allow_unordered),
         (AllowedRisk::Unattached, event.allow_unattached),
         (AllowedRisk::Foreign, event.allow_foreign),
+        (AllowedRisk::ImpairedZone, event.allow_impaired_zone),
+        (AllowedRisk::SplitZones, event.allow_split_zones),
     ];
     let mut allowed = BTreeSet::new();
     for (risk, switch) in switches {

@@ -52,11 +52,13 @@ impl RestoreRequest {
             allow_corrupt: allowed(AllowedRisk::Corrupt),
             allow_unordered: allowed(AllowedRisk::Unordered),
             allow_foreign: allowed(AllowedRisk::Foreign),
+            allow_impaired_zone: allowed(AllowedRisk::ImpairedZone),
+            allow_split_zones: allowed(AllowedRisk::SplitZones),
             volume_type: overrides.volume_type,
             size: overrides.size,
             iops: overrides.iops,
             throughput: overrides.throughput,
-            kms_key: overrides.kms_key,
+            kms_key: self.overrides.key_field(),
             initialization_rate: overrides.initialization_rate,
             ..selection_event(&self.selector)
         }

@@ -138,6 +138,10 @@ pub enum AllowedRisk {
     Unattached,
     /// `allow_foreign`: restore a foreign, copied or untrusted snapshot.
     Foreign,
+    /// `allow_impaired_zone`: create volumes in a zone that seems to be down.
+    ImpairedZone,
+    /// `allow_split_zones`: move a member away from its node's other volumes.
+    SplitZones,
 }
 
 /// How a request selects the snapshots to restore.
@@ -194,7 +198,7 @@ pub struct ExplicitSnapshots {
 /// How a restore request selects a recovery point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RestorePointSelector {
-    /// The latest complete point that is not corrupt and whose members have a known start order.
+    /// The recommended point.
     Latest {
         /// Whether `verify` must have found every member `ok`.
         verified: bool,

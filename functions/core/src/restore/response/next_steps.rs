@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Step, Steps, Text};
 use etcd_backup_contract::text;
 
 use crate::model::volume_plan::member_plan::NewVolumeIds;
+use crate::restore::advice::steps::sequence::denied_step;
 use crate::restore::advice::steps::sequence::{
     Cutover, apply_step, inspect_step, permission_check_step,
 };
@@ -20,6 +21,9 @@ pub(super) fn steps_for_plan(plans: &[&RestorePlan]) -> Steps {
     }
     if !plans.iter().all(|plan| plan.can_apply_once_detached()) {
         return repair.iter().map(Step::new).collect();
+    }
+    if plans.iter().any(|plan| plan.is_denied()) {
+        return Steps::from_iter([denied_step()]);
     }
     let mut steps = Vec::new();
     if !repair.is_empty() {

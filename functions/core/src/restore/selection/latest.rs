@@ -1,4 +1,5 @@
-//! Resolves `latest` to a recovery point.
+//! Resolves `latest` to a recovery point: the catalog's recommendation, or else the newest complete
+//! one. That is for an inspection, for fewer members than a quorum, and as a last resort.
 
 use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -8,6 +9,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
+use crate::model::catalog::{DataCatalog, DataNeed, DataRequest};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::verify_event;
 use crate::model::point::damage::LastVerdicts;
@@ -18,9 +20,47 @@ use crate::model::point::time_limit::{describe_time_limit, is_within_time_limit}
 use crate::model::raft::verdict::Verdict;
 use crate::model::volume_plan::point::RecoveryPoints;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest};
+use crate::restore::request::validated::{RestorePointSelector, SourceSelector};
 
 /// How many of the skipped points are reported with their reasons.
 pub(crate) const MAX_SKIPPED_SHOWN: usize = 3;
+
+/// Returns the data that a request asks for, apart from any snapshots that it names.
+pub(crate) fn data_request(request: &RestoreRequest) -> DataRequest {
+    let mut wanted = DataRequest {
+        limit: request.next_at,
+        declines_verification: request.allows(AllowedRisk::Unordered),
+        ..DataRequest::default()
+    };
+    if let SourceSelector::Point { point, members, .. } = &request.selector {
+        wanted.members.clone_from(members);
+        match *point {
+            RestorePointSelector::Slot(slot) => wanted.named = Some(slot.time()),
+            RestorePointSelector::Latest { verified, at } => {
+                wanted.limit = at;
+                wanted.requires_ok = verified;
+            }
+        }
+    }
+    wanted
+}
+
+/// Returns the recommended point of the region that the request selects, unless it is a last resort
+/// or lacks a verdict that the request requires.
+pub(super) fn recommended_point(request: &RestoreRequest, local: &DataCatalog) -> Option<Slot> {
+    let region = request.source_region.as_ref();
+    let copies = region.and_then(|region| local.copies_from(region));
+    let catalog = copies.map_or(local, |copies| &copies.catalog);
+    let wanted = data_request(request);
+    let best = catalog.recommend(&wanted)?.entry;
+    let is_usable = match best.need {
+        DataNeed::Nothing => !wanted.requires_ok || best.members.len() == best.member_count,
+        DataNeed::Verification => !wanted.requires_ok,
+        DataNeed::Override => wanted.declines_verification && !wanted.requires_ok,
+        _ => false,
+    };
+    best.point.filter(|_| is_usable && request.cut_over)
+}
 
 /// Criteria that a point must meet to be `latest`, besides being complete and valid.
 #[derive(Debug, Clone, Copy)]
@@ -44,7 +84,7 @@ pub(super) fn resolve_latest<'p>(
         if !is_within_time_limit(point, requirements.at) || is_survivor_point(point) {
             continue;
         }
-        let Some(reason) = reason_to_skip(point, points, requirements) else {
+        let Some(reason) = reason_to_skip(point, requirements) else {
             return Ok(point);
         };
         skipped.push(text![format!("{} (", point.slot.readable()), reason, ")"]);
@@ -88,11 +128,7 @@ pub(crate) fn has_default_point(points: &RecoveryPoints<'_>) -> bool {
 }
 
 /// Returns the reason, if any, why the point cannot be `latest`.
-fn reason_to_skip(
-    point: &RecoveryPoint,
-    points: &RecoveryPoints<'_>,
-    requirements: LatestPointCriteria,
-) -> Option<Text> {
+fn reason_to_skip(point: &RecoveryPoint, requirements: LatestPointCriteria) -> Option<Text> {
     if let Some(reason) = point.unusable_reason() {
         return Some(reason.to_string().into());
     }
@@ -100,16 +136,6 @@ fn reason_to_skip(
     let must_start = requirements.known_order && requirements.at != Some(point.slot.time());
     if must_start && let Some(reason) = startup_blocker(point) {
         return Some(reason);
-    }
-    // Several members are restored only after their verification, or with an override.
-    if must_start
-        && point.expected_members().len() == 1
-        && let Some(damaged) = find_damaged_predecessor(point, points)
-    {
-        return Some(text![
-            "it has not been verified, and etcd could not start from ",
-            damaged.readable()
-        ]);
     }
     if requirements.verified && point.verdict() != Some(Verdict::Ok) {
         return Some(text!["not every member was found `ok`"]);

@@ -8,8 +8,10 @@ use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
+use super::latest::recommended_point;
 use super::latest::{LatestPointCriteria, earlier_damage_warning, resolve_latest};
 use super::selected::{RestoreSelection, RevisionRollback};
+use crate::model::catalog::DataCatalog;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
@@ -29,6 +31,7 @@ pub(super) fn select_point<'a>(
     selector: RestorePointSelector,
     requested: Option<&BTreeSet<Member>>,
     snapshots: &'a SnapshotListing,
+    catalog: &DataCatalog,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
     let points = RecoveryPoints::new(etcd_cluster, snapshots);
@@ -43,18 +46,10 @@ pub(super) fn select_point<'a>(
                 known_order: request.cut_over,
                 at,
             };
-            resolve_latest(&points, requirements).or_else(|refusal| {
-                // Without a better point, an operator who declines verification gets the newest.
-                let unordered = LatestPointCriteria {
-                    known_order: false,
-                    ..requirements
-                };
-                if request.allows(AllowedRisk::Unordered) {
-                    resolve_latest(&points, unordered)
-                } else {
-                    Err(refusal)
-                }
-            })?
+            match recommended_point(request, catalog) {
+                Some(slot) => points.at(slot)?,
+                None => newest_complete(request, &points, requirements)?,
+            }
         }
     };
     warnings.extend(earlier_damage_warning(point, &points, request));
@@ -69,6 +64,23 @@ pub(super) fn select_point<'a>(
     let mut selection = select_members(request, &points, point, requested)?;
     selection.warnings = warnings;
     Ok(selection)
+}
+
+fn newest_complete<'p>(
+    request: &RestoreRequest,
+    points: &'p RecoveryPoints<'_>,
+    requirements: LatestPointCriteria,
+) -> Result<&'p RecoveryPoint, Refusal> {
+    let found = resolve_latest(points, requirements);
+    if found.is_ok() || !request.allows(AllowedRisk::Unordered) {
+        return found;
+    }
+    // Without a better point, an operator who declines verification gets the newest.
+    let unordered = LatestPointCriteria {
+        known_order: false,
+        ..requirements
+    };
+    resolve_latest(points, unordered)
 }
 
 fn requests_removed_member(

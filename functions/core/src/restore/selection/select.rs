@@ -12,6 +12,7 @@ use super::history::SelectedHistory;
 use super::point::select_point;
 use super::selected::RestoreSelection;
 use super::zones::ZoneGuesser;
+use crate::model::catalog::DataCatalog;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags;
 use crate::model::kops::discovery::claiming_volumes;
@@ -48,15 +49,22 @@ pub fn target_etcd_cluster(
 pub(crate) fn select<'a>(
     request: &RestoreRequest,
     observed: &'a RestoreObservation,
+    catalog: &DataCatalog,
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
-    let mut selection = select_snapshots(request, observed, settings, now)?;
+    let mut selection = select_snapshots(request, observed, catalog, settings, now)?;
     let moved = moved_members(&selection.sources, request, observed);
     if !moved.is_empty() {
         // Select again as the apply will, because a snapshot whose zone is given may not take the
         // settings of its volume.
-        selection = select_snapshots(&request.with_zones(&moved), observed, settings, now)?;
+        selection = select_snapshots(
+            &request.with_zones(&moved),
+            observed,
+            catalog,
+            settings,
+            now,
+        )?;
         selection.moved = moved;
     }
     if request.is_later_stage() {
@@ -87,16 +95,21 @@ pub fn needed_defaults(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> NeededDefaults {
-    let history = target_etcd_cluster(request, observed, settings)
-        .and_then(|id| SelectedHistory::new(request, observed, &id));
-    if request.overrides.kms_key.is_none()
-        && let Ok(history) = history
-        && let Ok(selection) = select(request, &history.observed, settings, now)
-    {
+    let select_sources = || {
+        let id = target_etcd_cluster(request, observed, settings).ok()?;
+        let history = SelectedHistory::new(request, observed, &id).ok()?;
+        let (snapshots, volumes) = (&observed.snapshots, &observed.volumes);
+        let points = snapshots.points(&id);
+        let catalog = DataCatalog::new(&id, points, snapshots.classified(), volumes, now);
+        let selection =
+            select(&history.request, &history.observed, &catalog, settings, now).ok()?;
         let sources = selection.sources.members.iter();
-        return NeededDefaults::for_snapshots(sources.map(|source| source.snapshot));
+        Some(NeededDefaults::for_snapshots(sources.map(|it| it.snapshot)))
+    };
+    if request.overrides.kms_key.is_some() {
+        return NeededDefaults::default();
     }
-    NeededDefaults::default()
+    select_sources().unwrap_or_default()
 }
 
 /// Returns the members that have neither a snapshot in this restore nor a volume. A later stage's
@@ -119,6 +132,7 @@ fn members_left_out(
 fn select_snapshots<'a>(
     request: &RestoreRequest,
     observed: &'a RestoreObservation,
+    catalog: &DataCatalog,
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestoreSelection<'a>, Refusal> {
@@ -133,6 +147,7 @@ fn select_snapshots<'a>(
             *point,
             members.as_ref(),
             &observed.snapshots,
+            catalog,
             now,
         ),
         SourceSelector::Set(_) | SourceSelector::Snapshot(..) => {

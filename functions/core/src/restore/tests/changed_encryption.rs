@@ -7,11 +7,20 @@ use super::*;
 use crate::model::settings::{ForeignSnapshots, RestoreSettings};
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 
-const NOW_ENCRYPTED_WARNING: &str =
-    "are encrypted, because EBS encryption by default is enabled, but the old ones were not";
-const NOT_ENCRYPTED_WARNING: &str = "are not encrypted, but the etcd cluster's volumes were";
-const DIFFERENT_KEY_WARNING: &str = "are encrypted with a different key from the old ones";
-const FOREIGN_KEY_WARNING: &str = "belong to another account and are encrypted with its key";
+const SET_ENCRYPTED: &str = "Set `encryptedVolume: true`";
+const REMOVE_ENCRYPTED: &str = "Remove `encryptedVolume`";
+const SET_KEY: &str = "set it to the new volumes' key";
+const CHECK_DEFAULT_KEY: &str = "suits this account's default EBS key";
+const CHECK_KEY_ACCESS: &str = "`KmsKeyArns`";
+
+/// Returns whether a step before the nodes are stopped has this text.
+fn has_early_step(plan: &RestorePlan, text: &str) -> bool {
+    let steps = plan.render_steps_before();
+    let mut early = steps
+        .iter()
+        .take_while(|step| !step.contains("no control-plane node is running"));
+    early.any(|step| step.contains(text))
+}
 
 fn with_key(key: Option<&str>) -> impl Fn(Volume) -> Volume {
     move |volume| Volume {
@@ -28,26 +37,26 @@ enum AccountDefault {
     Unencrypted,
 }
 
-/// A plan's encryption warnings and predicted kops acceptance.
+/// A plan's key, its steps about encryption, and whether kops accepts its volumes without them.
 #[derive(Debug, PartialEq)]
 struct EncryptionOutcome {
-    /// The encryption warnings that the plan contains.
-    warnings: Vec<&'static str>,
-    /// Whether kops would accept the new volumes.
+    key: Option<String>,
+    steps: Vec<&'static str>,
     is_accepted: bool,
 }
 
-fn accepted(warnings: &[&'static str]) -> EncryptionOutcome {
+fn accepted(key: Option<&str>, steps: &[&'static str]) -> EncryptionOutcome {
     EncryptionOutcome {
-        warnings: warnings.to_vec(),
+        key: key.map(str::to_owned),
+        steps: steps.to_vec(),
         is_accepted: true,
     }
 }
 
-fn rejected(warnings: &[&'static str]) -> EncryptionOutcome {
+fn rejected(key: Option<&str>, steps: &[&'static str]) -> EncryptionOutcome {
     EncryptionOutcome {
-        warnings: warnings.to_vec(),
         is_accepted: false,
+        ..accepted(key, steps)
     }
 }
 
@@ -79,18 +88,19 @@ fn request_outcome(
         ..settings()
     };
     let plan = plan(&observed, request, &settings, now()).expect("a plan");
-    let is_warned = |text: &&str| has_warning(&plan.warnings, WarningType::NewVolumeDiffers, text);
-    let warnings = [
-        NOW_ENCRYPTED_WARNING,
-        NOT_ENCRYPTED_WARNING,
-        DIFFERENT_KEY_WARNING,
-        FOREIGN_KEY_WARNING,
-    ]
-    .into_iter()
-    .filter(is_warned)
-    .collect();
+    let steps = [
+        SET_ENCRYPTED,
+        REMOVE_ENCRYPTED,
+        SET_KEY,
+        CHECK_DEFAULT_KEY,
+        CHECK_KEY_ACCESS,
+    ];
     EncryptionOutcome {
-        warnings,
+        key: plan.members[0].new.settings.kms_key.clone(),
+        steps: steps
+            .into_iter()
+            .filter(|it| has_early_step(&plan, it))
+            .collect(),
         is_accepted: plan.forecast.is_ok(),
     }
 }
@@ -107,62 +117,72 @@ fn snapshots_with_key(key: Option<&str>) -> Vec<Snapshot> {
 }
 
 #[test]
-fn encryption_is_compared_with_current_volumes() {
-    let volumes_with = |key: Option<&'static str>| {
-        old_volumes()
+fn new_volumes_get_the_current_key() {
+    use AccountDefault::{Encrypted, Unencrypted};
+    let (old, new, default) = (Some("arn:old"), Some("arn:new"), Some("arn:default"));
+    for (current, in_snapshot, account, expected) in [
+        (None, None, Unencrypted, accepted(None, &[])),
+        (default, None, Encrypted, accepted(default, &[])),
+        (old, old, Unencrypted, accepted(old, &[])),
+        (new, None, Unencrypted, accepted(new, &[CHECK_KEY_ACCESS])),
+        (new, None, Encrypted, accepted(new, &[CHECK_KEY_ACCESS])),
+        (new, old, Unencrypted, accepted(new, &[CHECK_KEY_ACCESS])),
+        // EC2 cannot create these volumes unencrypted.
+        (
+            None,
+            None,
+            Encrypted,
+            rejected(default, &[SET_ENCRYPTED, CHECK_KEY_ACCESS]),
+        ),
+        (
+            None,
+            old,
+            Unencrypted,
+            rejected(old, &[SET_ENCRYPTED, CHECK_KEY_ACCESS]),
+        ),
+    ] {
+        let volumes = old_volumes().into_iter().map(with_key(current)).collect();
+        let outcome = encryption_outcome(volumes, snapshots_with_key(in_snapshot), account);
+        assert_eq!(outcome, expected, "{current:?} {in_snapshot:?}");
+    }
+}
+
+#[test]
+fn operator_can_keep_the_snapshots_encryption() {
+    let mut request = replace_request();
+    request.overrides.keeps_snapshot_key = true;
+    for (key, expected) in [
+        (None, rejected(None, &[REMOVE_ENCRYPTED])),
+        (Some("arn:old"), accepted(Some("arn:old"), &[SET_KEY])),
+    ] {
+        let volumes = old_volumes()
             .into_iter()
-            .map(with_key(key))
-            .collect::<Vec<_>>()
-    };
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(None),
-            snapshots_with_key(None),
-            AccountDefault::Unencrypted
-        ),
-        accepted(&[])
+            .map(with_key(Some("arn:new")))
+            .collect();
+        let outcome = request_outcome(
+            &request,
+            volumes,
+            snapshots_with_key(key),
+            AccountDefault::Unencrypted,
+        );
+        assert_eq!(outcome, expected);
+    }
+}
+
+#[test]
+fn members_with_different_keys_keep_the_snapshots_key() {
+    let mut volumes: Vec<Volume> = old_volumes()
+        .into_iter()
+        .map(with_key(Some("arn:old")))
+        .collect();
+    volumes[0].kms_key = Some("arn:new".to_owned());
+    let plan = plan_restore(
+        &replace_request(),
+        volumes,
+        snapshots_with_key(Some("arn:old")),
     );
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(None),
-            snapshots_with_key(None),
-            AccountDefault::Encrypted
-        ),
-        rejected(&[NOW_ENCRYPTED_WARNING])
-    );
-    // Since the snapshot, the cluster was changed to encrypted volumes.
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(Some("arn:default")),
-            snapshots_with_key(None),
-            AccountDefault::Unencrypted
-        ),
-        rejected(&[NOT_ENCRYPTED_WARNING])
-    );
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(Some("arn:default")),
-            snapshots_with_key(None),
-            AccountDefault::Encrypted
-        ),
-        accepted(&[])
-    );
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(Some("arn:old")),
-            snapshots_with_key(Some("arn:old")),
-            AccountDefault::Unencrypted
-        ),
-        accepted(&[])
-    );
-    assert_eq!(
-        encryption_outcome(
-            volumes_with(Some("arn:new")),
-            snapshots_with_key(Some("arn:old")),
-            AccountDefault::Unencrypted
-        ),
-        accepted(&[DIFFERENT_KEY_WARNING])
-    );
+    assert_eq!(plan.apply.kms_key, None);
+    assert!(has_early_step(&plan, "keep the snapshots' encryption"));
 }
 
 #[test]
@@ -174,7 +194,7 @@ fn missing_volume_falls_back_to_same_cluster_peer() {
             snapshots_with_key(None),
             AccountDefault::Unencrypted
         ),
-        rejected(&[NOT_ENCRYPTED_WARNING])
+        accepted(Some("arn:default"), &[CHECK_KEY_ACCESS])
     );
     let other_cluster = volume_a
         .without_tag("kubernetes.io/cluster/k8s.example.com")
@@ -185,13 +205,13 @@ fn missing_volume_falls_back_to_same_cluster_peer() {
             snapshots_with_key(None),
             AccountDefault::Unencrypted
         ),
-        accepted(&[]),
+        accepted(None, &[]),
         "the encryption recorded in the snapshots should apply"
     );
 }
 
 #[test]
-fn cross_account_snapshot_warns_about_key() {
+fn cross_account_snapshot_gets_a_step_about_its_key() {
     let foreign = Snapshot {
         is_owned_by_account: false,
         ..snapshots_with_key(Some("arn:theirs")).remove(0)
@@ -209,7 +229,7 @@ fn cross_account_snapshot_warns_about_key() {
         vec![foreign],
         AccountDefault::Unencrypted,
     );
-    assert_eq!(outcome.warnings, [FOREIGN_KEY_WARNING]);
+    assert_eq!(outcome.steps, [CHECK_DEFAULT_KEY]);
 }
 
 #[test]
@@ -245,11 +265,7 @@ fn key_chosen_by_ec2_is_reported_after_restore() {
         .map(with_key(Some("arn:chosen")))
         .collect();
     let by_alias = planned_with(encrypted, Some("alias/aws/ebs"));
-    assert!(!has_warning(
-        &by_alias.warnings,
-        WarningType::NewVolumeDiffers,
-        DIFFERENT_KEY_WARNING
-    ));
+    assert!(!has_early_step(&by_alias, SET_KEY));
     assert_eq!(key_warnings(&by_alias), []);
     let known = plan_restore(
         &replace_request(),
@@ -264,7 +280,7 @@ fn key_chosen_by_ec2_is_reported_after_restore() {
 }
 
 #[test]
-fn default_encryption_warning_covers_old_and_new_kops() {
+fn default_encryption_step_covers_old_and_new_kops() {
     let observed = RestoreObservation {
         encryption: Some(EbsDefaultEncryption {
             is_enabled: true,
@@ -277,15 +293,12 @@ fn default_encryption_warning_covers_old_and_new_kops() {
     };
     let plan = plan(&observed, &replace_request(), &settings(), now()).expect("a plan");
     for text in ["`encryptedVolume: true`", "before 1.20.1", "turned off"] {
-        assert!(
-            has_warning(&plan.warnings, WarningType::NewVolumeDiffers, text),
-            "{text}"
-        );
+        assert!(has_early_step(&plan, text), "{text}");
     }
 }
 
 #[test]
-fn customer_managed_default_key_warns_about_permissions() {
+fn customer_managed_default_key_gets_a_step_about_permissions() {
     for (key, should_warn) in [("arn:customer-managed", true), ("alias/aws/ebs", false)] {
         let observed = RestoreObservation {
             encryption: Some(EbsDefaultEncryption {
@@ -299,10 +312,7 @@ fn customer_managed_default_key_warns_about_permissions() {
         };
         let plan = plan(&observed, &replace_request(), &settings(), now()).expect("a plan");
         for text in [key, "kms:CreateGrant"] {
-            assert_eq!(
-                has_warning(&plan.warnings, WarningType::NewVolumeDiffers, text),
-                should_warn
-            );
+            assert_eq!(has_early_step(&plan, text), should_warn);
         }
     }
 }

@@ -98,7 +98,7 @@ fn volume_blockers_apply_to_unrestored_members() {
     };
     assert_eq!(
         refusals_for(&without_replace, vec![old_volume("a")], snapshots()),
-        ["MemberClaimed"]
+        ["ChoiceRequired"]
     );
     let attached = vec![old_volume("a").attached_to("i-1")];
     assert_eq!(

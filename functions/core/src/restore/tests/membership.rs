@@ -140,7 +140,7 @@ fn volume_blockers_apply_to_unknown_members() {
             },
             volume_b(|volume| volume)
         ),
-        ["MemberClaimed"]
+        ["ChoiceRequired"]
     );
     assert_eq!(
         refusals(

@@ -361,6 +361,7 @@ fn all_plan_fields_are_parsed() {
         ]
         .into(),
         overrides: VolumeOverrides {
+            keeps_snapshot_key: false,
             volume_type: Some("io2".to_owned()),
             size: Some(30),
             iops: Some(200),

@@ -27,22 +27,22 @@ fn request_for_b() -> RestoreRequest {
 #[test]
 fn one_snapshot_leads_to_whole_point_if_quorum_is_lost() {
     for survivors in [&[][..], &["a"]] {
-        let refused = plan_restore(&request_for_b(), volumes(survivors), backup(SLOT));
-        assert_eq!(refusal_kinds(&refused), ["MemberRollback"]);
+        let mut plan = plan_restore(&request_for_b(), volumes(survivors), backup(SLOT));
+        assert!(refusal_kinds(&plan).contains(&"MemberRollback"));
 
-        let suggestion = refused
-            .advice
-            .suggestion
-            .expect("the point should be offered");
-        let Some(Request::Restore(event)) = suggestion.requests().next() else {
-            panic!("expected a plan event: {suggestion:?}");
-        };
-        let Ok(RestoreOperation::Plan(request)) =
-            RestoreOperation::from_event(event.clone(), &ClusterSet::All, id())
-        else {
-            panic!("expected a valid event: {event}");
-        };
-        let plan = plan_restore(&request, volumes(survivors), backup(SLOT));
+        // A survivor takes a question first.
+        for _ in 0..=survivors.len() {
+            let suggestion = plan.advice.suggestion.expect("an event should be offered");
+            let Some(Request::Restore(event)) = suggestion.requests().next() else {
+                panic!("expected a plan event: {suggestion:?}");
+            };
+            let Ok(RestoreOperation::Plan(request)) =
+                RestoreOperation::from_event(event.clone(), &ClusterSet::All, id())
+            else {
+                panic!("expected a valid event: {event}");
+            };
+            plan = plan_restore(&request, volumes(survivors), backup(SLOT));
+        }
         assert_eq!((refusal_kinds(&plan), plan.members.len()), (Vec::new(), 3));
         assert!(plan.forecast.is_ok(), "{:?}", plan.forecast);
     }

@@ -80,84 +80,64 @@ fn latest_accepts_skewed_staged_and_degraded_points() {
 }
 
 #[test]
-fn latest_skips_unusable_points_with_reason() {
-    let unverified = "it has not been verified";
-    for (unusable, reason) in [
-        (
-            point(NEWEST_SLOT, &[Completed; 2]).verified(),
-            "it is partial",
-        ),
-        (
-            point(NEWEST_SLOT, &[Completed, Error, Completed]).verified(),
-            "it is partial",
-        ),
-        (
-            point(NEWEST_SLOT, &[Completed, Completed, Pending]).verified(),
-            "it is pending",
-        ),
-        (
-            complete_point(NEWEST_SLOT).corrupt(),
-            "it was found corrupt",
-        ),
-        (
-            complete_point(NEWEST_SLOT).with_verdict("c", ""),
-            unverified,
-        ),
-        (
-            complete_point(NEWEST_SLOT).with_verdict("c", OK_WITHOUT_POSITION),
-            unverified,
-        ),
-        (
-            complete_point(NEWEST_SLOT)
-                .with_verdict("c", "ok at=then term=2 last=2.100 reason=commit=100"),
-            unverified,
-        ),
-        (
-            complete_point(NEWEST_SLOT).with_verdict("c", "unsupported reason=xfs"),
-            "it has only members a, b",
-        ),
-        (
-            complete_point(NEWEST_SLOT).with_other_cluster_id("c"),
-            "its members contradict each other: ",
-        ),
-    ] {
-        let plan = plan_latest_with(&unusable);
-        if reason == unverified {
-            let suggested = plan
+fn latest_skips_a_corrupt_point_with_its_reason() {
+    let plan = plan_latest_with(&complete_point(NEWEST_SLOT).corrupt());
+    let (slot, warnings) = slot_and_warnings(plan);
+    assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1));
+    assert!(
+        warnings[0].contains("03:00 UTC (it was found corrupt"),
+        "{warnings:?}"
+    );
+}
+
+#[test]
+fn latest_gets_no_apply_for_an_older_point_than_the_recommended_one() {
+    let newest = || complete_point(NEWEST_SLOT);
+    let without_order = "ok at=then term=2 last=2.100 reason=commit=100";
+    let unverified =
+        ["", OK_WITHOUT_POSITION, without_order].map(|it| newest().with_verdict("c", it));
+    let with_quorum = [
+        point(NEWEST_SLOT, &[Completed; 2]).verified(),
+        point(NEWEST_SLOT, &[Completed, Error, Completed]).verified(),
+        newest().with_verdict("c", "unsupported reason=xfs"),
+        newest().with_other_cluster_id("c"),
+    ];
+    for (points, is_unverified) in [(&unverified[..], true), (&with_quorum[..], false)] {
+        for point in points {
+            let plan = plan_latest_with(point);
+            assert_eq!(plan.slot, Slot::parse(NEWEST_SLOT));
+            assert!(!plan.can_apply_once_detached());
+            match plan
                 .advice
                 .suggestion
                 .iter()
                 .flat_map(Text::requests)
-                .next();
-            assert!(
-                matches!(suggested, Some(Request::Verify(event)) if event.recovery_point.as_deref() == Some(NEWEST_SLOT))
-            );
+                .next()
+            {
+                Some(Request::Verify(_)) => assert!(is_unverified),
+                Some(Request::Restore(event)) => {
+                    assert_eq!(event.members.as_ref().map(Vec::len), Some(2));
+                }
+                other => panic!("unexpected suggestion: {other:?}"),
+            }
         }
-        let (slot, warnings) = slot_and_warnings(plan);
-        assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1), "{reason}");
-        assert!(
-            warnings[0].contains(&format!("2026-11-23 03:00 UTC ({reason}")),
-            "{warnings:?}"
-        );
     }
-    let all = [
-        complete_point(NEWEST_SLOT)
-            .with_verdict("c", "")
-            .to_ec2_snapshots(),
-        snapshots(),
-    ]
-    .concat();
-    let explicit = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), all);
-    assert!(
-        explicit.advice.suggestion.is_none(),
-        "a newer point should be suggested only for `latest`"
+
+    let all = [unverified[0].to_ec2_snapshots(), snapshots()].concat();
+    let named = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), all);
+    assert_eq!(
+        (named.advice.suggestion, named.refusals),
+        (None, Vec::new())
     );
 }
 
 #[test]
 fn skipped_point_list_is_truncated() {
-    let at =
-        |hour| point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3]).to_ec2_snapshots();
+    let at = |hour| {
+        point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3])
+            .corrupt()
+            .to_ec2_snapshots()
+    };
     let all = (3..9).flat_map(at).chain(snapshots()).collect();
     let (slot, warnings) =
         slot_and_warnings(plan_restore(&RestoreRequest::for_latest(), Vec::new(), all));

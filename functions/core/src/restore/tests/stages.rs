@@ -554,7 +554,8 @@ fn unstartable_member_is_staged_last() {
 
     let latest = plan_restore(&RestoreRequest::for_latest(), Vec::new(), both());
     assert_eq!(
-        latest.members[0].new.snapshot.as_str(),
-        format!("snap-a-{SLOT}")
+        refusal_kinds(&latest),
+        ["NotRecommended"],
+        "only the other members are recommended"
     );
 }

@@ -378,62 +378,42 @@ fn kms_key_depends_on_snapshot_owner() {
 
 /// In kubernetes/kops#9141, gp2 was changed to io2, and a rollback silently reverted it to gp2.
 #[test]
-fn changed_settings_warn_once_with_remedy() {
-    let enlarged = old_volumes()
-        .into_iter()
-        .map(|volume| Volume {
-            size_gib: 64,
-            ..volume
-        })
-        .collect();
-    let plan = plan_restore(&replace_request(), enlarged, snapshots());
-    let remedy = r#"plan again with `"size": 64`"#;
-    assert!(
-        plan.warnings
-            .iter()
-            .any(|warning| warning.message.ends_with(remedy)),
-        "{:?}",
-        plan.warnings
-    );
-    let faster = |volume| Volume {
+fn new_volumes_get_the_settings_that_all_members_have_now() {
+    let upgraded = |volume| Volume {
+        size_gib: 200,
         volume_type: "io2".to_owned(),
-        iops: Some(5000),
+        iops: Some(50_000),
         throughput: None,
         ..volume
     };
-    let volumes: Vec<Volume> = old_volumes().into_iter().map(faster).collect();
-    let warnings_for = |request: &RestoreRequest| {
-        let plan = plan_restore(request, volumes.clone(), snapshots());
-        let messages = plan.warnings.into_iter().map(|warning| warning.message);
-        messages
-            .filter(|message| message.contains("have changed since the backup"))
-            .collect::<Vec<_>>()
+    let all: Vec<Volume> = old_volumes().into_iter().map(upgraded).collect();
+    let mut only_one = old_volumes();
+    only_one[0] = all[0].clone();
+    let chosen = |size, volume_type: Option<&str>| VolumeOverrides {
+        size,
+        volume_type: volume_type.map(str::to_owned),
+        ..VolumeOverrides::default()
     };
-    let warnings = warnings_for(&replace_request());
-    assert_eq!(warnings.len(), 1, "{warnings:?}");
-    assert!(
-        warnings[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#),
-        "{warnings:?}"
-    );
-    // Overridden settings no longer cause a warning, but the others still do.
-    let with_overrides = |overrides| {
-        warnings_for(&RestoreRequest {
+
+    // The last number counts the steps about settings that stay the snapshots'.
+    for (volumes, overrides, expected) in [
+        (&all, chosen(None, None), ("io2", 200, Some(50_000), 0)),
+        (&all, chosen(Some(300), None), ("io2", 300, Some(50_000), 0)),
+        (&all, chosen(None, Some("gp2")), ("gp2", 200, None, 0)),
+        // So small a volume cannot have that many IOPS.
+        (&all, chosen(Some(20), None), ("gp3", 20, Some(3000), 1)),
+        (&only_one, chosen(None, None), ("gp3", 20, Some(3000), 2)),
+    ] {
+        let request = RestoreRequest {
             overrides,
             ..replace_request()
-        })
-    };
-    let larger = with_overrides(VolumeOverrides {
-        size: Some(40),
-        ..VolumeOverrides::default()
-    });
-    assert!(
-        larger[0].ends_with(r#"plan again with `"iops": 5000, "volume_type": "io2"`"#),
-        "{larger:?}"
-    );
-    let overrides = VolumeOverrides {
-        volume_type: Some("io2".to_owned()),
-        iops: Some(5000),
-        ..VolumeOverrides::default()
-    };
-    assert_eq!(with_overrides(overrides), Vec::<String>::new());
+        };
+        let plan = plan_restore(&request, volumes.clone(), snapshots());
+        let steps = plan.advice.cutover.unwrap().settings.len();
+        for member in &plan.members {
+            let new = &member.new.settings;
+            let actual = (new.volume_type.as_str(), new.size_gib, new.iops, steps);
+            assert_eq!(actual, expected, "{:?}", request.overrides);
+        }
+    }
 }

@@ -9,6 +9,6 @@ mod undo;
 
 pub(crate) use apply::apply;
 pub(crate) use dry_run::dry_run_plan;
-pub(crate) use interruption::describe_stops;
+pub(crate) use interruption::{ExecutionOutcome, describe_stops};
 pub(crate) use poll::PollBackoff;
 pub(crate) use undo::undo;

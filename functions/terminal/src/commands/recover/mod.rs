@@ -10,6 +10,7 @@ use clap::Args;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
+use etcd_backup_core::model::volume_plan::overrides::parse_kms_key;
 use etcd_backup_core::recover::{self, RecoveryRequest, Response, parse_initialization_rate};
 use etcd_backup_etcd::etcd_manager::StoreTemplate;
 use etcd_backup_operations::OperationError;
@@ -30,6 +31,7 @@ use crate::output::CliOutput;
 use crate::resolve::cluster_from_env;
 use crate::session::{CliSession, PruneOverride};
 use crate::settings::{SettingOverrides, SettingsFlags};
+use crate::times::check_rollback_flag;
 use crate::times::parse_time_flag;
 use crate::workflows::ctrl_c::run_until_ctrl_c;
 
@@ -76,19 +78,24 @@ pub(crate) struct RecoverCommand {
     ///
     /// This terminates only that member's node, loses no data, and cannot be undone.
     #[arg(long, value_name = "NAME", value_parser = trimmed(Member::parse))]
-    #[arg(conflicts_with_all = ["at", "replace", "initialization_rate", "again", "undo"])]
+    #[arg(conflicts_with_all = ["at", "replace", "initialization_rate", "kms_key", "again", "undo"])]
     #[arg(conflicts_with_all = ["skip_store_check", "allow_launch_failures"])]
     replace_member: Option<Member>,
     /// Makes EBS load all blocks of the new volumes right away, at this rate of 100 to 300 MiB/s.
     /// AWS charges a fee for it. A recovery that has already started keeps its original rate
     #[arg(long, value_name = "MIB/S", value_parser = trimmed(parse_initialization_rate), hide_short_help = true)]
     initialization_rate: Option<u32>,
+
+    /// The KMS key that encrypts the new volumes, or `snapshot` to keep the snapshots' encryption
+    /// [default: the members' current key]
+    #[arg(long, value_name = "KEY", value_parser = trimmed(parse_kms_key), hide_short_help = true)]
+    kms_key: Option<String>,
     /// Starts a new recovery even though the last recovery ended less than an hour ago, stopped
     /// before it had its new volumes, or restored an etcd that does not start
     #[arg(long, hide_short_help = true)]
     again: bool,
     /// Undoes the last recovery
-    #[arg(long, conflicts_with_all = ["etcd_cluster", "at", "replace", "initialization_rate", "again"])]
+    #[arg(long, conflicts_with_all = ["etcd_cluster", "at", "replace", "initialization_rate", "kms_key", "again"])]
     undo: bool,
     /// Skips the check of etcd-manager's backup store. This is dangerous: a wrong file in the store
     /// makes etcd-manager destroy the restored data
@@ -188,6 +195,7 @@ impl RecoverCommand {
             etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
             at,
             initialization_rate: self.initialization_rate,
+            kms_key: self.kms_key.clone(),
             replace: self.replace,
             again: self.again,
             undo: self.undo,
@@ -224,6 +232,7 @@ impl RecoverCommand {
             replace_member: self.replace_member.as_ref().map(ToString::to_string),
             at: None,
             initialization_rate: self.initialization_rate,
+            kms_key: self.kms_key.clone(),
             replace: self.replace,
             again: self.again,
             undo: self.undo,
@@ -240,6 +249,9 @@ impl RecoverCommand {
     /// Parses `--at` and records the result in the current command line.
     fn resolve_time(&self, session: &mut CliSession) -> Result<Option<Timestamp>, OperationError> {
         let at = self.at.as_ref();
+        if let Some(input) = at {
+            check_rollback_flag(input, time::now())?;
+        }
         let at = at
             .map(|input| session.parse_time(flag::AT, input, time::now()))
             .transpose()?;

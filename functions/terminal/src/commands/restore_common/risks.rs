@@ -28,6 +28,12 @@ pub(crate) struct RiskFlags {
     /// Restores a snapshot that `verify` found corrupt
     #[arg(long = "allow-corrupt", hide_short_help = true)]
     corrupt: Option<bool>,
+    /// Creates volumes in an availability zone that seems to be down
+    #[arg(long = "allow-impaired-zone", hide_short_help = true)]
+    impaired_zone: Option<bool>,
+    /// Moves a member to another zone than its node's other etcd volumes
+    #[arg(long = "allow-split-zones", hide_short_help = true)]
+    split_zones: Option<bool>,
     #[arg(long = "allow-skew", hide = true)]
     skew: Option<bool>,
 }
@@ -43,6 +49,8 @@ impl RiskFlags {
             allow_unattached: self.unattached,
             allow_foreign: self.foreign,
             allow_corrupt: self.corrupt,
+            allow_impaired_zone: self.impaired_zone,
+            allow_split_zones: self.split_zones,
             allow_skew: self.skew,
             ..Event::default()
         }

@@ -42,7 +42,7 @@ pub(crate) fn render_response(
     Ok(CliOutput::Result {
         screen,
         json,
-        has_problem: has_refusals && if_refused == RefusalExitPolicy::Fail,
+        has_problem: (has_refusals || result.is_denied()) && if_refused == RefusalExitPolicy::Fail,
     })
 }
 

@@ -67,36 +67,3 @@ fn selects_latest_usable_point_before_time() {
         );
     }
 }
-
-/// In 0.10, `--at` named the newest whole point. With `at`, `allow_unordered` would skip it.
-#[test]
-fn time_flag_names_the_whole_point_unless_a_later_quorum_can_be_offered() {
-    let member = |state| ListedMember {
-        member: "a".to_owned(),
-        snapshot: None,
-        volume: None,
-        zone: None,
-        size_gib: None,
-        state,
-        verified: None,
-    };
-    let partial = |second| ListedPoint {
-        state: PointState::Partial,
-        members: [ListedState::Completed, second, ListedState::Error]
-            .map(member)
-            .into(),
-        ..point(18)
-    };
-    let named = |later: ListedPoint, allow_unordered| {
-        let event = Event {
-            allow_unordered,
-            ..Event::default()
-        };
-        limit_plan(event, &[later, point(17)], timestamp("2026-12-25T18:30Z")).recovery_point
-    };
-    let whole = Some("2026-12-25T17:00:00Z".to_owned());
-
-    assert_eq!(named(partial(ListedState::Error), None), whole);
-    assert_eq!(named(partial(ListedState::Completed), None), None);
-    assert_eq!(named(partial(ListedState::Completed), Some(true)), whole);
-}

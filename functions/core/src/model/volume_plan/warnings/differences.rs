@@ -11,7 +11,6 @@ use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
-use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::source::{RestoreSource, RestoreSources};
 
 const NAME_CHANGE_MESSAGE: &str = "kops finds a volume by its `Name` tag, so that tag changes";
@@ -26,12 +25,10 @@ enum VolumeDifference {
     UnclearZone,
 }
 
-/// Returns warnings about a changed name, unknown settings, a changed zone or an overridden KMS
-/// key.
+/// Returns warnings about a changed name, unknown settings or a changed zone.
 pub(crate) fn volume_difference_warnings(
     sources: &RestoreSources<'_>,
     volumes: &[Volume],
-    overrides: &VolumeOverrides,
 ) -> Vec<Warning> {
     let mut differences = SharedWarnings::new();
     for source in &sources.members {
@@ -58,12 +55,7 @@ pub(crate) fn volume_difference_warnings(
     }
     let etcd_cluster = &sources.etcd_cluster;
     let kind = WarningType::NewVolumeDiffers;
-    let mut warnings = differences.into_warnings(etcd_cluster, kind, VolumeDifference::message);
-    if overrides.kms_key.is_some() {
-        let message = "kops cannot change a volume's KMS key: set the same key in the cluster spec";
-        warnings.push(etcd_cluster.warning(kind, message));
-    }
-    warnings
+    differences.into_warnings(etcd_cluster, kind, VolumeDifference::message)
 }
 
 impl VolumeDifference {

@@ -1,68 +1,65 @@
-//! Warnings about new volumes whose encryption differs from the old volumes. kops cannot change a
-//! volume's encryption.
+//! What the operator must do if new volumes are encrypted differently from the old ones. kops cannot
+//! change a volume's encryption, and Terraform would replace the volume with a blank one.
 
-use etcd_backup_contract::advice::{Remedy, Text, field_value, join};
+use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
 
-use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
+use crate::model::ec2::ids::MemberRef;
+use crate::model::volume_plan::encryption::AWS_MANAGED_KEY;
 use crate::model::volume_plan::encryption::comparable_key;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
-use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::source::RestoreSources;
 
-const AWS_MANAGED_KEY: &str = "alias/aws/ebs";
+const MISMATCH: &str = "Otherwise `kops update cluster` fails, and Terraform replaces the new \
+                        volumes with blank ones";
 
-/// Returns one warning for each kind of encryption change among these members.
-pub(crate) fn encryption_warnings(
+/// Returns an instruction for each kind of encryption change among these members.
+pub(crate) fn encryption_changes(
     members: &[MemberRestorePlan],
     sources: &RestoreSources<'_>,
-    overrides: &VolumeOverrides,
-) -> Vec<Warning> {
-    let etcd_cluster = &sources.etcd_cluster;
-    let mut messages = Vec::new();
+) -> Vec<Text> {
+    let mut changes = Vec::new();
     if let Some(names) = matching_names(members, becomes_encrypted) {
-        messages.push(newly_encrypted_message(&names, overrides.kms_key.is_some()));
-    }
-    if let Some(key) = members
-        .iter()
-        .filter(|member| becomes_encrypted(member))
-        .find_map(|member| customer_key(member.new.settings.kms_key.as_deref()))
-    {
-        messages.push(key_access_message(etcd_cluster, key));
+        let has_key = members.iter().any(|member| member.new.kms_key.is_some());
+        changes.push(newly_encrypted_message(&names, has_key));
     }
     if let Some(names) = matching_names(members, becomes_unencrypted) {
-        let mut old = members.iter().flat_map(|member| &member.encryption);
-        let old_key = old.find_map(|old| old.key.as_deref());
-        let key = old_key.unwrap_or(AWS_MANAGED_KEY);
-        messages.push(text![
-            "the new volumes of {names} are not encrypted, but the etcd cluster's volumes were. \
-             `kops update cluster` would fail with `Field cannot be changed: Encrypted`. To \
-             encrypt them, ",
-            Remedy::PlanAgain(field_value(field!(restore.kms_key), key)),
+        changes.push(text![
+            "Remove `encryptedVolume` and `kmsKeyId` for {names} from the cluster spec (`kops \
+             edit cluster`), because the new volumes will not be encrypted. {MISMATCH}"
         ]);
     }
     if let Some(names) = matching_names(members, changes_kms_key) {
-        messages.push(text![
-            "the new volumes of {names} are encrypted with a different key from the old ones. \
-             kops cannot change a volume's key: if the cluster spec has `kmsKeyId` for these \
-             members, set it to the new key before you apply (`kops edit cluster`)",
+        changes.push(text![
+            "If the cluster spec has `kmsKeyId` for {names}, set it to the new volumes' key (`kops \
+             edit cluster`). {MISMATCH}"
         ]);
     }
     if let Some(names) =
         matching_names(members, |member| falls_back_to_default_key(member, sources))
     {
-        messages.push(text![
-            "the snapshots of {names} belong to another account and are encrypted with its key. \
-             EC2 encrypts the new volumes with this account's default EBS key, unless ",
+        changes.push(text![
+            "Check that the cluster spec suits this account's default EBS key. EC2 uses it for \
+             {names}, because the snapshots have another account's key. To use another, set ",
             field!(restore.kms_key),
-            " specifies a different one",
         ]);
     }
-    messages
-        .into_iter()
-        .map(|message| etcd_cluster.warning(WarningType::NewVolumeDiffers, message))
-        .collect()
+
+    let mut keys: Vec<&str> = members
+        .iter()
+        .filter(|member| member.new.kms_key.is_some() || becomes_encrypted(member))
+        .filter_map(|member| customer_key(member.new.settings.kms_key.as_deref()))
+        .collect();
+    keys.dedup();
+    let is_new_to_nodes = members
+        .iter()
+        .any(|member| becomes_encrypted(member) || changes_kms_key(member));
+    changes.extend(
+        keys.iter()
+            .map(|key| key_access_message(key, is_new_to_nodes)),
+    );
+    changes
 }
 
 /// Returns the warnings for a blank volume that EBS encrypts by default, unlike the old one.
@@ -71,47 +68,40 @@ pub(crate) fn default_encryption_warnings(
     key: Option<&str>,
 ) -> Vec<Warning> {
     let mut messages = vec![newly_encrypted_message(&member_ref.to_string(), false)];
-    messages.extend(customer_key(key).map(|key| key_access_message(&member_ref.etcd_cluster, key)));
+    messages.extend(customer_key(key).map(|key| key_access_message(key, true)));
     messages
         .into_iter()
-        .map(|message| member_ref.warning(WarningType::NewVolumeDiffers, message))
+        .map(|message| member_ref.warning(WarningType::EncryptionChanges, message))
         .collect()
 }
 
 fn newly_encrypted_message(names: &str, has_key_override: bool) -> Text {
-    let reason = if has_key_override {
-        text!["because ", field!(restore.kms_key), " is set"]
-    } else {
-        Text::from("because EBS encryption by default is enabled")
-    };
     // kubernetes/kops#11234 allowed changes to `encryptedVolume`. Older versions need volumes
     // that match the existing spec.
-    let without_key = if has_key_override {
-        text![" without ", field!(restore.kms_key)]
+    let unencrypted = if has_key_override {
+        text!["omit ", field!(restore.kms_key)]
     } else {
-        Text::default()
+        text!["restore an unencrypted snapshot, with EBS encryption by default turned off"]
     };
     text![
-        "the new volumes of {names} are encrypted, ",
-        reason,
-        ", but the old ones were not. `kops update cluster` would fail with `Field cannot be \
-             changed: Encrypted`, and Terraform would replace the new volume with a blank \
-             one. Before you apply, set `encryptedVolume: true` for these members in the cluster \
-             spec (`kops edit cluster`). kops before 1.20.1 rejects that edit. With those \
-             versions, create unencrypted volumes",
-        without_key,
-        " while EBS encryption by default is turned off in this region",
+        "Set `encryptedVolume: true` for {names} in the cluster spec (`kops edit cluster`), \
+         because the new volumes will be encrypted. {MISMATCH}. kops before 1.20.1 rejects that \
+         edit. With those versions, ",
+        unencrypted
     ]
 }
 
-fn key_access_message(etcd_cluster: &EtcdClusterId, key: &str) -> Text {
+/// A key's ARN does not show whether AWS manages it.
+fn key_access_message(key: &str, is_new_to_nodes: bool) -> Text {
     let key = printable::sentence(key);
-    text![
-        "the new volumes of {etcd_cluster} will be encrypted with {key}. If that key is \
-             customer managed, add it to the stack's KmsKeyArns parameter, and allow the \
-             control-plane nodes' IAM role to use it, including `kms:CreateGrant`. Before kops \
-             1.29 that role may have no KMS permissions, so the nodes could not attach the volumes"
-    ]
+    let check = text![
+        "The new volumes will be encrypted with {key}. If that key is customer managed, check \
+         that the stack's `KmsKeyArns` parameter lists it"
+    ];
+    check.and(is_new_to_nodes.then_some(
+        "Also allow the control-plane nodes' IAM role to use it, including `kms:CreateGrant`. \
+         Before kops 1.29 that role may have no KMS permissions",
+    ))
 }
 
 /// Joins the names of the members that match the condition. Returns `None` if there are none.

@@ -6,10 +6,10 @@ mod differences;
 mod encryption;
 mod forecast;
 
-pub(crate) use changed_settings::{changed_settings_warnings, kept_settings_warnings};
+pub(crate) use changed_settings::kept_settings_warnings;
 pub(crate) use cleanup_marks::cleanup_mark_warnings;
 pub(crate) use differences::{
     custom_tag_warnings, name_change_warning, volume_difference_warnings,
 };
-pub(crate) use encryption::{default_encryption_warnings, encryption_warnings};
+pub(crate) use encryption::{default_encryption_warnings, encryption_changes};
 pub(crate) use forecast::{discovery_warning, predict_blank_discovery, predict_discovery};

@@ -24,7 +24,7 @@ fn default_encryption_warns_only_if_the_old_volume_was_unencrypted() {
     sim.volume(OLD_VOLUME).encrypted = true;
     assert_eq!(warnings(&mut sim), []);
     sim.volume(OLD_VOLUME).encrypted = false;
-    assert_eq!(warnings(&mut sim), [WarningType::NewVolumeDiffers]);
+    assert_eq!(warnings(&mut sim), [WarningType::EncryptionChanges]);
 }
 
 #[test]

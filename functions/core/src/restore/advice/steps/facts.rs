@@ -44,12 +44,14 @@ pub(crate) struct CutoverFacts {
     pub(super) has_cluster_volumes: bool,
     pub(super) nodes: AffectedNodes,
     /// The old volumes that must detach before the apply.
-    pub(super) detaching: Vec<VolumeId>,
+    pub(crate) detaching: Vec<VolumeId>,
     /// The old volumes that the apply does not wait for, so that etcd may still be running on them.
     pub(super) left_attached: Vec<VolumeId>,
     pub(super) stranded: StrandedSteps,
     /// The steps that must come before the nodes can be stopped safely.
     pub(super) before_stop: Vec<Step>,
+    /// The steps about the new volumes' settings, which the planner adds.
+    pub(crate) settings: Vec<Step>,
     /// The step that names the etcd clusters that an interrupted attempt may have covered too.
     pub(super) left_out: Option<Step>,
     /// The condition for starting the nodes, if another etcd cluster is not ready.
@@ -133,6 +135,7 @@ impl CutoverFacts {
             left_attached,
             stranded: stranded.steps(&id.cluster),
             before_stop,
+            settings: Vec::new(),
             left_out: restore.left_out_step(&others.intact),
             before_start: others.before_start(),
             finish_other: others.finish_step(),

@@ -6,5 +6,6 @@ pub(crate) mod nodes;
 mod placeholder;
 mod resize;
 pub(crate) mod sequence;
+pub(crate) mod settings;
 pub(crate) mod stranded;
 mod terraform;

@@ -43,6 +43,8 @@ impl<'a> Cutover<'a> {
         }
         steps.extend(self.of_each(|part| part.before_stop.clone()));
         steps.push(pause_step());
+        // Terraform would apply a changed spec to the old volumes, so it is paused first.
+        steps.extend(self.of_each(|part| part.settings.clone()));
         steps.extend(self.nodes().stop_steps(&self.stranded_zones()));
         steps.extend(wait_for_detach_step(
             self.facts().flat_map(|it| &it.detaching),
@@ -328,6 +330,14 @@ pub(crate) fn permission_check_step() -> Step {
         Remedy::AskRestore
     ])
     .with_details("This changes nothing")
+}
+
+/// Returns the only step of a plan that EC2 would deny.
+pub(crate) fn denied_step() -> Step {
+    Step::new(text![
+        "Leave the nodes running, and fix what EC2 would deny. To check again, ",
+        Remedy::AskRestore
+    ])
 }
 
 /// Returns the step that pauses kops and Terraform. It includes `kops reconcile cluster`, which the

@@ -92,8 +92,6 @@ pub(super) enum Way {
     Unordered,
     /// `at`.
     TimeLimit,
-    /// The CLI's `--at`.
-    TimeFlag,
     /// `at`, and then the dashboard's "Plan again" button.
     PlanAgainButton,
     /// The dashboard's button for a point, which sends `recovery_point`.
@@ -185,13 +183,12 @@ impl Volumes {
 }
 
 impl Way {
-    const ALL: [Self; 11] = [
+    const ALL: [Self; 10] = [
         Self::Empty,
         Self::Cluster,
         Self::EtcdCluster,
         Self::Unordered,
         Self::TimeLimit,
-        Self::TimeFlag,
         Self::PlanAgainButton,
         Self::PointButton,
         Self::Snapshot,
@@ -200,10 +197,7 @@ impl Way {
     ];
 
     pub(super) fn has_time_limit(self) -> bool {
-        matches!(
-            self,
-            Self::TimeLimit | Self::TimeFlag | Self::PlanAgainButton
-        )
+        matches!(self, Self::TimeLimit | Self::PlanAgainButton)
     }
 
     pub(super) fn names_backup(self) -> bool {
@@ -308,7 +302,7 @@ impl Incident {
     fn source_regions(&self, way: Way) -> &'static [SourceRegion] {
         match (self.place, way) {
             (Place::Local, _) => &[SourceRegion::Omitted],
-            (Place::Standby(LocalState::Stale), Way::EtcdCluster | Way::TimeFlag) => &[
+            (Place::Standby(LocalState::Stale), Way::EtcdCluster | Way::TimeLimit) => &[
                 SourceRegion::Omitted,
                 SourceRegion::Other,
                 SourceRegion::Own,

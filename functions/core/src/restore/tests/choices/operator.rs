@@ -8,7 +8,6 @@ use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode, Outcome, ResolvedRequest, RestoreResult};
 use etcd_backup_contract::summary::READ_WARNINGS;
 use etcd_backup_contract::warning::WarningType;
-use jiff::Timestamp;
 
 use super::account::{
     Account, CLUSTER, REGION, SOURCE_REGION, is_scheduled_copy, snapshot_hour, snapshot_id, time,
@@ -16,10 +15,7 @@ use super::account::{
 use super::case::{Backup, HOURS, Incident, NAMED_HOUR, Question, SourceRegion, Way};
 use super::functions::{Invocations, Reply};
 use super::reference::{self, Choice};
-use crate::model::ec2::scope::Scope;
 use crate::model::fixtures::main_etcd_cluster;
-use crate::model::point::by_time;
-use crate::restore::ListRequest;
 use crate::summary::rules::limited_words;
 
 /// More events than two etcd clusters need, even if every point must be verified.
@@ -121,7 +117,7 @@ impl<'a> Operator<'a> {
                 ..main
             },
             Way::TimeLimit => limited,
-            Way::TimeFlag => self.limit_as_cli(main, limit),
+
             Way::PlanAgainButton => match self
                 .invocations
                 .invoke(&mut self.account, &limited.clone().into())
@@ -148,26 +144,6 @@ impl<'a> Operator<'a> {
                 ..by_id
             },
         }
-    }
-
-    /// Returns the event that the CLI sends for `--at`.
-    fn limit_as_cli(&self, event: Event, limit: Timestamp) -> Event {
-        let list = self.account.list(&ListRequest {
-            scope: Scope::from(&main_etcd_cluster()),
-            limit: usize::MAX,
-            source_region: None,
-        });
-        let points = match (self.question.source_region, list.copies.first()) {
-            (SourceRegion::Omitted, Some(_)) => {
-                return Event {
-                    at: Some(limit.to_string()),
-                    ..event
-                };
-            }
-            (SourceRegion::Other, Some(copies)) => &copies.recovery_points,
-            _ => &list.recovery_points,
-        };
-        by_time::limit_plan(event, points, limit)
     }
 
     fn named_snapshots(&self) -> BTreeMap<String, String> {

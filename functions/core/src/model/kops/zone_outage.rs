@@ -1,0 +1,73 @@
+//! Detects a possible Availability Zone outage.
+//!
+//! In a failed zone, nodes do not terminate and volumes do not detach. A restore or recovery would
+//! stop the healthy nodes and then wait until the outage ends, so it is refused. An undo is never
+//! refused for this reason, because it may be the only way to bring the nodes back.
+
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::restore::Event;
+use etcd_backup_contract::text;
+
+use super::discovery::volume_etcd_cluster;
+use crate::model::ec2::commands;
+use crate::model::ec2::ids::{Cluster, InstanceId, Member};
+use crate::model::ec2::status_checks::{Impairment, StatusChecks};
+use crate::model::ec2::volume::Volume;
+
+/// A suspected zone outage: both a member's volume and its node's host are impaired.
+pub(crate) struct ZoneOutage<'a> {
+    pub volume: &'a Volume,
+    node: InstanceId,
+}
+
+impl<'a> ZoneOutage<'a> {
+    /// Returns an outage for each of the cluster's member volumes that shows one.
+    pub(crate) fn find_all(
+        cluster: &Cluster,
+        volumes: &'a [Volume],
+        checks: &StatusChecks,
+    ) -> Vec<Self> {
+        let mut outages = Vec::new();
+        for volume in volumes {
+            if let Some(Impairment::VolumeAndHost(node)) = checks.member_impairment(volume, volumes)
+                && volume_etcd_cluster(volume).is_some_and(|id| id.cluster == *cluster)
+            {
+                outages.push(Self { volume, node });
+            }
+        }
+        outages
+    }
+
+    /// Describes the impairment, and what to do if only one host has failed.
+    pub(crate) fn message(&self) -> Text {
+        let Volume { id, zone, .. } = self.volume;
+        let node = &self.node;
+        text![
+            "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. The other \
+             nodes would stay stopped while you wait for this one. If only its host has failed, \
+             terminate the node, and try again once it has terminated: ",
+            commands::terminate([node]),
+        ]
+    }
+}
+
+/// Limits a plan event to a quorum of members. The others lose their volumes, even if EC2 cannot
+/// detach them.
+pub(crate) fn limit_to_members(mut event: Event, members: &BTreeSet<Member>) -> Event {
+    let names: Vec<String> = members.iter().map(Member::to_string).collect();
+    for by_member in [&mut event.zones, &mut event.snapshots]
+        .into_iter()
+        .flatten()
+    {
+        by_member.retain(|name, _| names.contains(name));
+    }
+    Event {
+        zones: event.zones.filter(|zones| !zones.is_empty()),
+        members: event.snapshots.is_none().then_some(names),
+        others: Some("empty".to_owned()),
+        allow_attached: Some(true),
+        ..event
+    }
+}
