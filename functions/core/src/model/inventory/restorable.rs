@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::usable::{DataNeed, Suitability, is_awaited};
 use crate::model::lineage::{Continuity, Lineage, LineageSources};
+use crate::model::point::deletion::{has_only_new_blank_volumes, was_deleted};
 use crate::model::point::divergence::Divergences;
 use crate::model::point::last_good;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
@@ -77,8 +78,13 @@ impl RestorablePoints<'_> {
         // This must run last, because it depends on which points are kept.
         let is_kept = |slot| kept.get(&slot).is_some_and(|reasons| !reasons.is_empty());
         let mut later = lineage.points_after_setbacks(points, is_kept);
-        let start = lineage.start_of_restored_run(points, is_kept);
-        later.extend(start.map(|slot| (slot, KeepReason::ReplacementVolume)));
+        let mut starts = starts_of_outages(points, is_kept);
+        starts.extend(lineage.start_of_restored_run(points, is_kept));
+        later.extend(
+            starts
+                .into_iter()
+                .map(|slot| (slot, KeepReason::ReplacementVolume)),
+        );
         for (slot, reason) in later {
             kept.entry(slot).or_default().insert(reason);
         }
@@ -143,6 +149,23 @@ impl RestorablePoints<'_> {
         }
         slots
     }
+}
+
+/// Returns each first point of blank volumes on which no etcd ran, if it closely follows a kept
+/// point. Without it, an outage of a week would later look like a deleted and recreated cluster.
+fn starts_of_outages(newest_first: &[RecoveryPoint], is_kept: impl Fn(Slot) -> bool) -> Vec<Slot> {
+    let mut starts = Vec::new();
+    for (point, previous) in newest_first.iter().zip(newest_first.iter().skip(1)) {
+        if point.is_corrupt()
+            && is_kept(previous.slot)
+            && !is_kept(point.slot)
+            && has_only_new_blank_volumes(point, previous)
+            && !was_deleted(previous, point.slot.time())
+        {
+            starts.push(point.slot);
+        }
+    }
+    starts
 }
 
 pub(super) fn complete_points(points: &[RecoveryPoint]) -> Vec<&RecoveryPoint> {

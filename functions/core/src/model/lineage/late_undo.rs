@@ -171,12 +171,11 @@ impl Branch<'_> {
     }
 
     /// Returns the branch's points since the restore that began this line, if they span over a day.
+    /// The last is offered for a restore, so those with duplicate volumes do not count.
     fn run_since(&self, fork: LineId) -> Option<LongRun> {
-        let points = self
-            .lineage
-            .points
-            .iter()
-            .map(|(slot, point)| (*slot, point));
+        let points = self.lineage.points.iter();
+        let points = points.filter(|(_, point)| !point.has_duplicates);
+        let points = points.map(|(slot, point)| (*slot, point));
         long_run(points.filter(|(slot, it)| it.line >= fork && self.includes(it.line, slot.time())))
     }
 }

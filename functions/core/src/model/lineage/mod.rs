@@ -95,6 +95,7 @@ enum Origin {
 }
 
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
 struct TracedPoint {
     line: LineId,
     started: Timestamp,
@@ -104,6 +105,8 @@ struct TracedPoint {
     strays: Vec<Member>,
     /// Whether a quorum of its snapshots may be intact.
     has_quorum: bool,
+    /// Whether a member had several volumes, so that no plan recommends the point.
+    has_duplicates: bool,
     /// The most advanced member's position, if `verify` has read a quorum.
     position: Option<Box<RaftPosition>>,
     /// Whether `verify` could tell more about it.

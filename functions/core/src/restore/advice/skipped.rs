@@ -104,6 +104,9 @@ fn describe_wanted(
     let is_unwanted = |entry: &DataEntry| !entry.continuity(&branch).may_be_wanted();
     let is_elsewhere = selection.entry(catalog).is_some_and(is_unwanted);
     let newest = catalog.newest_skipped(time, limit);
+    // A pending point may turn out to hold anything.
+    let is_no_substitute =
+        |entry: &DataEntry| is_unwanted(entry) || entry.need == DataNeed::Waiting;
     let mut sentences = Vec::new();
     for best in catalog.best_of_today(limit) {
         let slot = format_utc(best.time);
@@ -114,7 +117,7 @@ fn describe_wanted(
             sentences.push(text!["etcd's current data continues from {slot}"]);
         } else if best.need == DataNeed::Nothing && (is_elsewhere || best.time > time) {
             sentences.push(text!["The last good point is {slot}"]);
-        } else if is_elsewhere || (best.time > time && newest.is_some_and(is_unwanted)) {
+        } else if is_elsewhere || (best.time > time && newest.is_some_and(is_no_substitute)) {
             sentences.push(text!["The recommended data is from {slot}"]);
         }
     }

@@ -129,6 +129,7 @@ impl<'a> Tracer<'a> {
             link: Continuity::Continues,
             strays: Vec::new(),
             has_quorum: members.len() >= needed,
+            has_duplicates: !point.ambiguous_members().is_empty(),
             position: None,
             needs_verdict: members
                 .iter()
