@@ -107,11 +107,10 @@ impl History {
     pub(super) fn accept_by_age(&mut self, points: Vec<UsablePoint>) {
         let (now, etcds) = (self.life.sim.now, self.life.etcds());
         let unaccepted = &self.ledger.kept.unaccepted;
-        if !etcds
-            .last_writes
-            .get("main")
-            .is_some_and(|last| unaccepted.contains(last))
-        {
+        // Damaged volumes that have returned hold an etcd too, although it writes nothing.
+        let stopped = self.live_data().pop_last().filter(|_| !self.is_running());
+        let mut current = etcds.last_writes.get("main").into_iter().chain(&stopped);
+        if !current.any(|last| unaccepted.contains(last)) {
             return;
         }
         let old = points.into_iter().rfind(|point| {

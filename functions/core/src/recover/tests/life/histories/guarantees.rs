@@ -14,7 +14,7 @@ use super::History;
 use super::backups::DAYS_KEPT;
 use super::ledger::Writes;
 use super::operator::{Conversation, Way, plan_events};
-use super::steps::{Backup, Step};
+use super::steps::Step;
 use super::storage::{UsablePoint, is_copy};
 use super::violation::{Fault, Violation};
 use crate::model::ec2::tags;
@@ -25,18 +25,17 @@ use crate::restore::RefusalKind;
 
 const SECONDS_PER_DAY: i64 = 24 * 3600;
 
-pub(super) fn violation(kind: Fault, conversation: &Conversation) -> Violation {
-    Violation {
-        kind,
-        details: conversation.transcript.join("\n"),
-        is_warned: conversation
-            .summaries
-            .contains("were lost before any backup"),
-        ..Violation::default()
-    }
-}
-
 impl History {
+    pub(super) fn violation(&self, kind: Fault, conversation: &Conversation) -> Violation {
+        let warns = |it: &Conversation| it.summaries.contains("were lost before any backup");
+        Violation {
+            kind,
+            details: conversation.transcript.join("\n"),
+            is_warned: warns(conversation) || self.answers(conversation).iter().any(warns),
+            ..Violation::default()
+        }
+    }
+
     pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
         self.note_undecidable();
         let mut violations = std::mem::take(&mut self.earlier_violations);
@@ -73,10 +72,10 @@ impl History {
             violations.extend(kinds.into_iter().map(|kind| Violation {
                 as_of: limit,
                 has_limit: limit.is_some(),
-                ..violation(kind, &conversation)
+                ..self.violation(kind, &conversation)
             }));
             let of_today = self.check_todays_data_is_named(&conversation, way);
-            violations.extend(of_today.map(|kind| violation(kind, &conversation)));
+            violations.extend(of_today.map(|kind| self.violation(kind, &conversation)));
             if limit.is_none() {
                 unlimited.push(conversation);
             }
@@ -174,7 +173,7 @@ impl History {
         let names_new_etcd =
             way == Way::NewestSnapshot && self.usable_points().pop().is_some_and(is_of_new_etcd);
         if (limit.is_none() || names_new_etcd)
-            && !self.points_of_long_etcds(limit).is_empty()
+            && self.is_question_due(limit)
             && restored.is_disjoint(&self.ledger.kept.unaccepted)
         {
             kinds.push(Fault::NoQuestion);
@@ -288,10 +287,12 @@ impl History {
         let seem_intact = members.iter().filter(|id| {
             let has_wanted_data = last_write(&sim.disks[*id])
                 .is_some_and(|write| self.ledger.kept.wanted.contains(&write));
-            has_wanted_data && !self.is_known_corrupt(id)
+            (has_wanted_data || self.is_move_unseen()) && !self.is_known_corrupt(id)
         });
-        let is_rollback =
-            self.is_quorum(seem_intact.count()) && self.live_data().last().copied() == newest;
+        let is_rollback = self.is_quorum(seem_intact.count())
+            && members
+                .iter()
+                .any(|id| last_write(&sim.disks[id]) == newest);
         newest.is_some() && !is_rollback && !self.names_volume(conversation, newest)
     }
 
@@ -304,16 +305,19 @@ impl History {
         })
     }
 
+    /// Only a verified backup can show that data was moved back within its volumes.
+    fn is_move_unseen(&self) -> bool {
+        let mut latest_first = self.steps.iter().rev();
+        let last = latest_first.find(|step| step.verifies() || **step == Step::MoveDataBack);
+        last == Some(&Step::MoveDataBack)
+    }
+
     /// Returns the newest point if this step has verified it.
     fn just_verified(&self) -> Option<UsablePoint> {
         let step = self.steps.last()?;
         let newest = self.usable_points().pop()?;
         let is_fresh = self.life.period.slot(self.life.sim.now).time() == newest.slot;
-        let has_verified = matches!(
-            step,
-            Step::BackUp(Backup::Verified) | Step::Wait(_) | Step::RunNewEtcd
-        );
-        (has_verified && is_fresh && newest.is_verified).then_some(newest)
+        (step.verifies() && is_fresh && newest.is_verified).then_some(newest)
     }
 
     /// Returns whether this point's new etcd lacks the verified writes of an earlier new etcd.
@@ -367,13 +371,17 @@ impl History {
         if is_live_data_lost && is_visible && status.need == Need::Nothing {
             kinds.push(Fault::QuietStatus);
         }
-        // Only a verified backup can show that data was moved back within its volumes.
         let has_switched = self
             .leftovers
             .switches
             .last()
             .is_some_and(|it| !self.is_backed_up(it));
-        if has_switched && self.is_running() && !is_live_data_lost && status.need == Need::Compare {
+        if has_switched
+            && !self.is_move_unseen()
+            && self.is_running()
+            && !is_live_data_lost
+            && status.need == Need::Compare
+        {
             kinds.push(Fault::FalseStatus);
         }
         let details = format!(
@@ -446,7 +454,7 @@ impl History {
     }
 
     /// Returns what `recover` says, unless it chooses or names this point.
-    fn check_recover_names(&self, point: Timestamp) -> Option<String> {
+    pub(super) fn check_recover_names(&self, point: Timestamp) -> Option<String> {
         let request = RecoveryRequest {
             replace: true,
             again: true,
@@ -487,10 +495,10 @@ impl History {
             && !rollback.has_verified
             && deletions.any(|deletion| Some(deletion.slot.time()) == rollback.point())
         {
-            violations.push(violation(Fault::PrunedBest, rollback));
+            violations.push(self.violation(Fault::PrunedBest, rollback));
         }
         if self.leftovers.has_pruned_wanted {
-            violations.push(violation(Fault::PrunedWanted, rollback));
+            violations.push(self.violation(Fault::PrunedWanted, rollback));
         }
 
         let day = |time: &Timestamp| time.as_second() / SECONDS_PER_DAY;

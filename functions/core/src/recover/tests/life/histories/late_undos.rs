@@ -117,11 +117,12 @@ impl History {
             let has_wrong_point = own
                 .clone()
                 .any(|it| undo.left.last() != Some(&it.last_before));
-            if has_wrong_point || own.count() + usize::from(undo.is_reported) > 1 {
-                return Some(Fault::FalseAlarm);
-            }
+            let is_repeated = own.count() + usize::from(undo.is_reported) > 1;
             // A wipe of the returned volumes raises the alarm in its place.
             undo.is_reported |= !alarms.is_empty();
+            if has_wrong_point || is_repeated {
+                return Some(Fault::FalseAlarm);
+            }
         }
         let undo = self.open_late_undo()?;
         let is_due = has_verified && undo.is_last_of(&self.leftovers.switches);

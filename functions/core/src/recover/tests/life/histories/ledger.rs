@@ -29,6 +29,8 @@ pub(super) struct Ledger {
     pub kept: KeptWrites,
     /// The writes that did not continue the wanted data when they were made.
     pub ever_unaccepted: Writes,
+    /// The writes of new etcds that the operator has left, by bringing earlier data back by hand.
+    pub abandoned: Writes,
     pub late_undos: Vec<LateUndo>,
     /// What each restore has replaced, oldest first, unless it was undone.
     before_restores: Vec<KeptWrites>,
@@ -47,6 +49,7 @@ impl Ledger {
                 ..KeptWrites::default()
             },
             ever_unaccepted: Writes::new(),
+            abandoned: Writes::new(),
             late_undos: Vec::new(),
             before_restores: Vec::new(),
             is_next_etcd_new: false,
@@ -79,6 +82,13 @@ impl Ledger {
                 self.ever_unaccepted.insert(write);
             }
         }
+    }
+
+    /// Records that the operator has brought `data` back without a restore.
+    pub(super) fn record_return(&mut self, data: &Writes) {
+        let later = self.kept.unaccepted.iter();
+        self.abandoned
+            .extend(later.filter(|write| Some(*write) > data.last()));
     }
 
     pub(super) fn record_store_restore(&mut self) {

@@ -7,7 +7,6 @@ use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
-use etcd_backup_contract::warning::WarningType;
 use jiff::{SignedDuration, Timestamp};
 
 use super::History;
@@ -136,10 +135,9 @@ impl ClusterLifecycle {
     /// Follows an event that leaves the point open after a wipe, and chooses the data from before it.
     /// Returns the event for that data.
     pub(in crate::recover::tests::life) fn choose_earlier_data(&mut self, event: &Event) -> Event {
-        let warnings = self.status().warnings;
-        let is_wiped = warnings
-            .iter()
-            .any(|it| it.kind == WarningType::DataReplaced);
+        let statuses = self.status().etcd_clusters;
+        let mut steps = statuses.iter().flat_map(|status| status.next_steps.iter());
+        let is_wiped = steps.any(|step| step.full_text().contains("accept_data"));
         if event.recovery_point.is_some() || !is_wiped {
             return event.clone();
         }
@@ -155,6 +153,7 @@ impl ClusterLifecycle {
             recovery_point: apply.recovery_point,
             members: apply.members,
             others: apply.others,
+            replace: apply.replace.or(event.replace),
             ..event.clone()
         }
     }

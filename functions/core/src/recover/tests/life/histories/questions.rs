@@ -44,7 +44,7 @@ impl History {
 
     /// Returns the verified points by which a new etcd had run for more than a day since the wanted
     /// data ended.
-    pub(super) fn points_of_long_etcds(&self, limit: Option<Timestamp>) -> Vec<UsablePoint> {
+    fn points_of_long_etcds(&self, limit: Option<Timestamp>) -> Vec<UsablePoint> {
         let wanted_until = self.best_point(None).map(|best| best.slot);
         let mut points = self.after_long_runs(&self.usable_points(), |point| {
             self.ledger.kept.unaccepted.contains(&point.last_write)
@@ -53,6 +53,13 @@ impl History {
         });
         points.retain(|point| point.is_verified);
         points
+    }
+
+    /// Returns whether there is such an etcd that the operator has not left. One that they have left
+    /// only adds an answer.
+    pub(super) fn is_question_due(&self, limit: Option<Timestamp>) -> bool {
+        let mut points = self.points_of_long_etcds(limit).into_iter();
+        points.any(|point| !self.ledger.abandoned.contains(&point.last_write))
     }
 
     /// Checks that a question is needed, and that its times lead to the newest data of each etcd.

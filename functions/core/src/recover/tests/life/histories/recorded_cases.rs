@@ -1,5 +1,6 @@
 //! Random histories that once broke a guarantee, shrunk, and grouped by their cause.
 
+use super::History;
 use super::operator::Way;
 use super::replay::Script;
 use super::steps::Backup::{Pending, Unverified, Verified};
@@ -24,6 +25,13 @@ fn with_standby(members: usize, steps: &[Step]) -> Script {
         first_backups: Verified,
         has_standby: true,
         steps: steps.to_vec(),
+    }
+}
+
+fn without_standby(members: usize, steps: &[Step]) -> Script {
+    Script {
+        has_standby: false,
+        ..with_standby(members, steps)
     }
 }
 
@@ -111,6 +119,12 @@ fn copy_of_a_blank_volume_after_a_long_outage_hides_no_good_copy() {
 }
 
 #[test]
+fn etcd_that_starts_after_a_long_outage_is_no_recreated_cluster() {
+    let steps = [LoseTags, CreateBlankVolumes, Wait(36), Step::RunNewEtcd];
+    History::new(1, Verified).then(&steps);
+}
+
+#[test]
 fn status_and_readiness_check_measure_the_copy_of_a_source_that_looks_deleted() {
     let steps = [
         FailOver(Dark),
@@ -173,6 +187,29 @@ fn question_between_regions_says_that_a_restore_was_lost() {
         &[&failover[..], &damage, &restores, &[LoseTags]].concat(),
     )
     .assert_holds();
+}
+
+#[test]
+fn plan_of_an_earlier_time_names_the_unverified_point_before_a_pending_one() {
+    let wipe = [BackUp(Unverified), Wipe(Ids::Same), BackUp(Pending)];
+    let undo = [Restore(Way::OldestSnapshot), Step::Undo, Step::Secede];
+    without_standby(3, &[wipe, undo].concat()).assert_holds();
+}
+
+#[test]
+fn late_undo_names_no_point_with_a_duplicate() {
+    let run = [
+        Recover(Recovery::ToOldestPoint),
+        Wait(36),
+        Lose(Members::AAndC),
+    ];
+    let undo = [
+        CreateBlankVolumes,
+        ToggleDuplicate,
+        BackUp(Pending),
+        Step::Undo,
+    ];
+    without_standby(3, &[&run[..], &undo].concat()).assert_holds();
 }
 
 // Pruning deletes the point that dates a replacement.

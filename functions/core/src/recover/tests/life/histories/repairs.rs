@@ -29,6 +29,7 @@ impl History {
         }
         self.life.detach_volumes();
         self.record_undo(restores);
+        self.ledger.record_return(&self.live_data());
         Some(())
     }
 
@@ -48,6 +49,7 @@ impl History {
             }
             self.life.sim.disks.insert(id, disk);
         }
+        self.ledger.record_return(&self.live_data());
         self.life.detach_volumes();
         Some(())
     }

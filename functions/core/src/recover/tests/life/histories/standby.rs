@@ -5,7 +5,6 @@ use etcd_backup_contract::restore::{Event, RestoreResult};
 
 use super::History;
 use super::copies::COPY_INTERVAL;
-use super::guarantees::violation;
 use super::operator::{Conversation, Way};
 use super::undecidable::Undecidable;
 use super::violation::{Fault, Violation};
@@ -83,7 +82,10 @@ impl History {
         faults.extend(self.check_copy_alarms());
         faults.extend(self.check_copied_late_undo(&rollback));
         faults.extend(self.check_measures(&rollback));
-        let mut violations: Vec<_> = faults.iter().map(|it| violation(*it, &rollback)).collect();
+        let mut violations: Vec<_> = faults
+            .iter()
+            .map(|it| self.violation(*it, &rollback))
+            .collect();
 
         let empty = self.converse(Event::default().into());
         let is_same =
@@ -97,8 +99,15 @@ impl History {
                 plan.source_region.is_none()
                     || self.restored_writes(plan).is_subset(&self.live_data())
             });
-        if !is_same && !is_in_place && !is_repair && !self.is_running() && recommended.is_some() {
-            violations.push(violation(Fault::TwoAnswers, &empty));
+        // For damaged volumes it suggests `recover`, which must then name the copy.
+        let is_left_to_recover = empty.plan.is_none()
+            && empty.summaries.contains("the event under `recover`")
+            && rollback
+                .point()
+                .is_some_and(|it| self.check_recover_names(it).is_none());
+        let is_other = !is_same && !is_in_place && !is_repair && !is_left_to_recover;
+        if is_other && !self.is_running() && recommended.is_some() {
+            violations.push(self.violation(Fault::TwoAnswers, &empty));
         }
         violations
     }
@@ -174,6 +183,6 @@ impl History {
             && plan.metrics().iter().all(|(_, value)| *value == 0.0)
             && self.life.status().copies.iter().all(|copies| !copies.stale);
         let is_wrong = is_offered || !is_quiet;
-        Vec::from_iter(is_wrong.then(|| violation(Fault::DeletedButReported, &conversation)))
+        Vec::from_iter(is_wrong.then(|| self.violation(Fault::DeletedButReported, &conversation)))
     }
 }

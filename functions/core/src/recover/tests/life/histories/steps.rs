@@ -170,6 +170,14 @@ impl Step {
         },
         Self::DeleteCluster,
     ];
+
+    /// Returns whether the step ends with a verified backup.
+    pub(super) fn verifies(self) -> bool {
+        matches!(
+            self,
+            Self::BackUp(Backup::Verified) | Self::Wait(_) | Self::RunNewEtcd
+        )
+    }
 }
 
 impl History {
