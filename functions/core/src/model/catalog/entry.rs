@@ -123,7 +123,7 @@ impl DataEntry {
             (_, Continuity::Replaced) => "it holds a new etcd, which may be empty",
             (_, Continuity::Unproven(_)) => "it may hold an empty etcd",
             (DataNeed::Verification, _) if self.follows_damage => {
-                "it is unverified, and follows a damaged point"
+                "it is unverified and follows a damaged point"
             }
             (DataNeed::Verification, _) => "it has not been verified",
             (DataNeed::Waiting, _) => "it is pending, so you must wait to use it",

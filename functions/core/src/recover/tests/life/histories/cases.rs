@@ -158,9 +158,9 @@ fn plan_of_an_old_snapshot_names_the_last_good_point() {
 fn plan_after_a_rollback_offers_its_undo() {
     let mut restored = history(1, &[Restore(Way::OldestSnapshot)]);
     let (event, _) = restored.first_event(Way::Rollback).unwrap();
-    let reply = restored.life.invoke_restore(&event).unwrap();
-    assert!(reply.summary.sentences.contains("undoing"));
-    let warnings = reply.result.unwrap().warnings;
+    let conversation = restored.life.converse(event.into());
+    assert!(conversation.summaries.contains("undoing"));
+    let warnings = conversation.plan.unwrap().warnings;
     let undo = warnings.iter().find_map(|it| undo_event(&it.message));
     assert_eq!(undo, restored.leftovers.undo_events[0]);
 }

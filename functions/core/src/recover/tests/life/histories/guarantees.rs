@@ -166,7 +166,11 @@ impl History {
                 kinds.push(Fault::WrongPoint);
             }
         }
-        if limit.is_none() && self.skips_volume_silently(conversation, &restored) {
+        // A spared run stands as if its restore had not been undone.
+        let is_spared = restored.last().is_some_and(|last| {
+            !self.ledger.undiscarded().contains(last) && self.spared_writes().contains(last)
+        });
+        if limit.is_none() && !is_spared && self.skips_volume_silently(conversation, &restored) {
             kinds.push(Fault::SilentVolume);
         }
         let is_of_new_etcd = |it: UsablePoint| self.ledger.kept.unaccepted.contains(&it.last_write);
@@ -503,12 +507,14 @@ impl History {
 
         let day = |time: &Timestamp| time.as_second() / SECONDS_PER_DAY;
         let taken = &self.leftovers.taken;
-        let days: BTreeSet<i64> = taken.keys().map(day).collect();
+        let mut days: BTreeSet<i64> = taken.keys().map(day).collect();
         let mut kept: BTreeSet<i64> = self.usable_points().iter().map(|p| day(&p.slot)).collect();
         // Pruning cannot know that an unverified point is unusable.
         let snapshots = self.life.sim.aws.snapshots.iter();
         let unverified = snapshots.filter(|snapshot| !snapshot.tags.contains_key(tags::VERIFIED));
         kept.extend(unverified.map(|snapshot| day(&snapshot.started)));
+        // So the day of such a point counts toward the policy too.
+        days.extend(&kept);
         if let Some(missing) = days
             .iter()
             .rev()

@@ -46,6 +46,8 @@ pub(super) struct Conversation {
     pub plan: Option<RestoreResult>,
     /// The events between which the last summary leaves the choice.
     pub options: Vec<Event>,
+    /// The point that the last event named. The summaries fall back only to earlier data.
+    pub named_point: Option<Timestamp>,
     pub has_verified: bool,
     pub is_endless: bool,
 }
@@ -172,6 +174,10 @@ impl ClusterLifecycle {
                 Request::Verify(event) => self.invoke_verify(event),
                 other => panic!("a restore should not need {other:?}"),
             };
+            if let Request::Restore(event) = &request {
+                let point = event.recovery_point.as_ref();
+                conversation.named_point = point.and_then(|point| point.parse().ok());
+            }
             conversation.has_verified |= matches!(request, Request::Verify(_));
             let said = match &outcome {
                 Ok(reply) => reply.summary.sentences.clone(),
@@ -207,14 +213,32 @@ impl ClusterLifecycle {
         } else if reply.names("apply") {
             conversation.plan = reply.result;
         } else if let Some(suggestion) = &reply.suggestion {
+            if is_about_loss(suggestion) {
+                return answer_about_loss(suggestion);
+            }
             conversation.options = plan_events(suggestion);
         }
         None
     }
 }
 
+fn is_about_loss(advice: &Text) -> bool {
+    advice.contains("Decide whether to keep newer data")
+}
+
+/// Verifies the newer point if that would keep it. The other ways to keep data end without a
+/// restore, so the operator then accepts the loss, and the checks judge whether it was named.
+fn answer_about_loss(question: &Text) -> Option<Request> {
+    let mut requests = question.requests();
+    let verify = requests.find(|request| matches!(request, Request::Verify(_)));
+    verify.or(question.requests().last()).cloned()
+}
+
 /// Returns the request that an error suggests, unless it offers a choice.
 fn only_request(message: &Text, conversation: &mut Conversation) -> Option<Request> {
+    if is_about_loss(message) {
+        return answer_about_loss(message);
+    }
     let plans = plan_events(message);
     if plans.len() > 1 {
         conversation.options = plans;

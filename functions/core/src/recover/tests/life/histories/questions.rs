@@ -92,6 +92,7 @@ impl History {
         let is_offered =
             |it: &UsablePoint| answers.iter().any(|data| data.contains(&it.last_write));
         let unaccepted = &self.ledger.ever_unaccepted;
+        let limit = limit.or(conversation.named_point);
         let is_right = answers.len() == conversation.options.len()
             && needed.iter().all(is_offered)
             && answers.iter().any(|data| !data.is_disjoint(unaccepted))

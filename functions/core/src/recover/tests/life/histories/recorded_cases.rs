@@ -212,6 +212,13 @@ fn late_undo_names_no_point_with_a_duplicate() {
     without_standby(3, &[&run[..], &undo].concat()).assert_holds();
 }
 
+#[test]
+fn question_about_a_pending_point_does_not_lead_to_discarded_data() {
+    let restores = [Restore(Way::NewestSnapshot); 2];
+    let undo = [Wait(36), BackUp(Unverified), Step::Undo, BackUp(Pending)];
+    without_standby(1, &[&restores[..], &undo].concat()).assert_holds();
+}
+
 // Pruning deletes the point that dates a replacement.
 
 #[test]
