@@ -41,13 +41,14 @@ async fn set_up_backed_up_cluster(
     (cluster, backup, managed)
 }
 
-/// Returns the recovery point that `latest` currently resolves to.
+/// Returns the latest recovery point in which every member is verified.
 async fn latest_point(account: &LocalAccount) -> String {
     let restore = TestFunction::named("restore")
         .account(account)
         .start()
         .await;
-    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": "latest", "replace": true});
+    let event =
+        json!({"cluster": CLUSTER, "etcd_cluster": "main", "verified": true, "replace": true});
     let plan = restore.invoke(event).await.unwrap();
     assert_eq!(
         plan["members"].as_array().map(Vec::len),

@@ -9,8 +9,11 @@ use serde_json::{Value, json};
 use crate::backup::{hours_ago, scheduled_event};
 
 const FAILURES: [(&str, u16); 2] = [("UnauthorizedOperation", 403), ("InternalError", 500)];
-const OPTIONAL_ACTIONS: [&str; 6] = [
+const OPTIONAL_ACTIONS: [&str; 9] = [
     "DeleteSnapshot",
+    "DescribeAutoScalingGroups",
+    "DescribeInstanceStatus",
+    "DescribeVolumeStatus",
     "DescribeInstances",
     "DescribeLockedSnapshots",
     "GetEbsDefaultKmsKeyId",
@@ -96,7 +99,10 @@ impl Fixture {
             Job::Plan => self.send(restore, plan).await,
             Job::Restore => {
                 let planned = self.send(TestFunction::plan(), plan).await?;
-                self.send(restore, planned["apply"].clone()).await
+                let mut applied = self.send(restore, planned["apply"].clone()).await?;
+                // Only the plan reads the nodes' health.
+                applied["warnings"] = json!([planned["warnings"], applied["warnings"]]);
+                Ok(applied)
             }
             Job::Undo => self.send(restore, self.undo.clone()).await,
         }

@@ -279,9 +279,7 @@ impl Case {
     pub(super) fn is_start_rejected(self) -> bool {
         match self.start {
             Start::Empty => false,
-            Start::Cluster | Start::ClusterWithReplace => {
-                self.backups.is_foreign() || (self.backups == Backups::Unverified && self.size > 1)
-            }
+            Start::Cluster | Start::ClusterWithReplace => self.backups.is_foreign(),
             Start::SnapshotId => self.backups == Backups::OtherTool,
         }
     }

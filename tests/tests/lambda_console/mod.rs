@@ -1,6 +1,7 @@
 //! Scenarios for an operator who uses only the Lambda console's Test tab.
 
 mod cases;
+mod current_settings;
 mod documented_events;
 mod incident;
 mod journeys;
@@ -9,12 +10,15 @@ mod new_etcd;
 mod next_steps;
 mod operator;
 mod pasting;
+mod questions;
 mod real_commands;
 mod real_etcd;
+mod recommended_data;
 mod single_node;
 mod summary_model;
 mod typed_input;
 mod whole_cluster;
+mod zone_outages;
 mod zones;
 
 use scenarios::{KopsCluster, LocalAccount, RunningFunction, TestFunction};

@@ -71,16 +71,9 @@ async fn plan_warns_before_retiring_survivor() {
         let first = plan.invoke(latest_point_event()).await.unwrap();
         let ready = plan.invoke(replace.clone()).await.unwrap();
         assert!(ready["apply"].is_object(), "{ready}");
-        for response in [&first, &ready] {
-            assert_eq!(
-                has_warning(response, "WritesLost", &[]),
-                is_warned,
-                "{response}"
-            );
-            let summary = summary(response);
-            assert_eq!(summary.contains("`recover`"), is_warned, "{summary}");
-        }
-
+        assert_eq!(first["recover"].is_object(), is_warned, "{first}");
+        assert_eq!(has_warning(&ready, "WritesLost", &[]), is_warned, "{ready}");
+        assert_eq!(summary(&ready).contains("`recover`"), is_warned, "{ready}");
         let mut widget_event = replace;
         widget_event["widgetContext"] = json!({});
         let view = plan.invoke(widget_event).await.unwrap();

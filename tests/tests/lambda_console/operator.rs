@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 
 use super::cases::Backups;
 use super::incident::Incident;
+use super::single_node::events_with;
 use crate::etcds::CLUSTER;
 
 /// More invocations than two etcd clusters ever need.
@@ -51,6 +52,15 @@ impl Invocation {
     }
 }
 
+/// Answers the question about survivors as an operator does who cannot use `recover`.
+fn give_up_survivors(response: &Value) -> Option<Invocation> {
+    if !summary(response).contains("Decide whether to keep") || !response["recover"].is_object() {
+        return None;
+    }
+    let mut answers = events_with(&response["suggestion"]["message"], "replace");
+    answers.pop().map(Invocation::plan)
+}
+
 pub(super) fn summary(response: &Value) -> &str {
     response["summary"].as_str().unwrap()
 }
@@ -86,7 +96,8 @@ impl<'a, 'b> Operator<'a, 'b> {
         let mut response = self.start().await;
         for _ in 0..MAX_INVOCATIONS {
             let advice = summary(&response).to_owned();
-            let Some(mut next) = Invocation::named_in(&response) else {
+            let next = Invocation::named_in(&response).or_else(|| give_up_survivors(&response));
+            let Some(mut next) = next else {
                 return advice;
             };
             if advice.contains("`zones` is a guess") {

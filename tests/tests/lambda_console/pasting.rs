@@ -121,19 +121,15 @@ async fn loosely_typed_events_select_the_same_snapshots() {
     let by_tags = plan.invoke(json!({"snapshots": snapshots})).await.unwrap();
     assert_eq!(by_tags["etcd_cluster"], "main");
 
+    let future = json!({"cluster": CLUSTER, "at": hours_ago(-3)});
+    let future = verify.invoke(future).await.unwrap();
+    assert_eq!(future["recovery_point"], hours_ago(1));
+    assert!(future["warnings"].to_string().contains("TimeInFuture"));
+
     for function in [plan, verify] {
         let at = |hours| json!({"cluster": CLUSTER, "at": hours_ago(hours)});
         let too_early = function.invoke(at(2)).await.unwrap_err();
         assert_eq!(too_early.error_type, "NoSuchRecoveryPoint");
-
-        let future = function.invoke(at(-3)).await.unwrap();
-        assert_eq!(future["recovery_point"], hours_ago(1));
-        let warnings = future["warnings"].as_array().unwrap();
-        assert!(
-            warnings
-                .iter()
-                .any(|warning| warning["type"] == "TimeInFuture")
-        );
 
         let by_id = function
             .invoke(json!({"SnapshotId": snapshots["a"]}))

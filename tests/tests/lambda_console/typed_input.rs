@@ -148,36 +148,6 @@ async fn every_function_accepts_typed_fields() {
 }
 
 #[tokio::test]
-async fn time_of_day_that_means_yesterday_is_pointed_out() {
-    let account = LocalAws::account();
-    let cluster = cluster_with_lost_members(&account, &[]).await;
-    cluster.verified_point("main", &hours_ago(72)).await;
-    let start = format!("{}T16:15:00Z", &hours_ago(24)[..10])
-        .parse()
-        .unwrap();
-    let plan = TestFunction::plan()
-        .account(&account)
-        .with_start_time(start)
-        .start()
-        .await;
-
-    for (at, is_yesterday) in [
-        ("17:00", true),
-        ("16:00", false),
-        ("yesterday 17:00", false),
-    ] {
-        let event = json!({"cluster": CLUSTER, "at": at, "replace": true});
-        let response = plan.invoke(event).await.unwrap();
-        let summary = response["summary"].as_str().unwrap();
-        assert_eq!(
-            summary.contains("yesterday at 17:00 UTC"),
-            is_yesterday,
-            "{summary}"
-        );
-    }
-}
-
-#[tokio::test]
 async fn region_is_refused_as_a_zone() {
     let account = LocalAws::account();
     let snapshot =

@@ -284,6 +284,8 @@ async fn without_recover_the_plan_comes_first_unless_a_member_survives() {
         let listed = plan.invoke(json!({})).await.unwrap();
 
         assert_eq!(listed["recover"].is_null(), is_plan_first, "{listed:#}");
-        assert_eq!(Invocation::named_in(&listed).unwrap().function, "plan");
+        let next = Invocation::named_in(&listed).map(|it| it.function);
+        // A survivor takes a question instead.
+        assert_eq!(next.as_deref(), (lost == 3).then_some("plan"));
     }
 }

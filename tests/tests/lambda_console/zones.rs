@@ -41,7 +41,7 @@ async fn moved_cluster(account: &LocalAccount) -> ControlPlane<'_> {
 }
 
 /// Resizes the groups, and gives their nodes time to stop or to start etcd.
-async fn scale_groups(plane: &ControlPlane<'_>, size: u32) {
+pub(super) async fn scale_groups(plane: &ControlPlane<'_>, size: u32) {
     let sizes = json!({"min": size, "desired": size, "hook_seconds": 0});
     plane.change_groups("master-", sizes).await;
     // The simulated groups advance only when they are observed.

@@ -81,6 +81,8 @@ const SCRIPT_WITH_NODES: &[&str] = &[
 /// corrupt, and the next contains Kubernetes objects.
 async fn setup_shell(account: &LocalAccount, points: &Value) -> TestShell {
     account.load_state(points).await;
+    // The script rolls back to this time, which must not be in the future.
+    account.freeze_clock("2026-11-22T11:30:00Z").await;
     account.bucket("backups").await;
     for snapshot in account.snapshots().await {
         let member = snapshot.tags["etcd-backup/member"]

@@ -2,9 +2,6 @@
 //! it. It must also leave alone an operation that it does not know. `make test-released` runs these
 //! tests.
 
-use scenarios::KopsCluster;
-use scenarios::cli::LambdaApiStub;
-use scenarios::cli::TestShell;
 use scenarios::control_plane::{ControlPlane, Joining};
 use scenarios::executions::{STEP_TIMEOUT, SimulatedExecution};
 
@@ -359,71 +356,4 @@ async fn replacement_finishes_after_older_release_begins_or_meets_it() {
         false,
     );
     assert_replaced(&account, &plane, &["main"]).await;
-}
-
-/// Returns a shell whose `--invoke` reaches the `plan` and `restore` functions of this version, or
-/// of the released one.
-async fn shell_with_stack(account: &LocalAccount, is_released: bool) -> (TestShell, LambdaApiStub) {
-    let mut functions = Vec::new();
-    for (name, function) in [
-        ("plan", TestFunction::plan()),
-        ("restore", TestFunction::named("restore")),
-    ] {
-        let function = if is_released {
-            released_function(name)
-        } else {
-            function
-        };
-        functions.push((
-            format!("etcd-volume-backup-{name}"),
-            function.account(account).start().await,
-        ));
-    }
-    let (names, functions): (Vec<String>, Vec<_>) = functions.into_iter().unzip();
-    let api =
-        LambdaApiStub::serve(names.iter().map(String::as_str).zip(functions), json!({})).await;
-    (
-        TestShell::new(account).env("AWS_ENDPOINT_URL_LAMBDA", &api.url),
-        api,
-    )
-}
-
-#[tokio::test]
-#[ignore = "needs a released program"]
-async fn cli_and_functions_of_different_releases_restore_each_etcd_cluster() {
-    for is_stack_released in [false, true] {
-        let account = LocalAws::account();
-        let mut cluster = KopsCluster::builder(CLUSTER)
-            .single_node()
-            .create(&account)
-            .await;
-        for etcd in ["main", "events"] {
-            cluster
-                .verified_point(etcd, &crate::backup::hours_ago(1))
-                .await;
-            cluster.destroy_volume(etcd, "a").await;
-        }
-        let (mut shell, _api) = shell_with_stack(&account, is_stack_released).await;
-        if is_stack_released {
-            let joint = shell.run("plan --etcd-cluster main,events --invoke").await;
-            // Releases before 0.12 restore one etcd cluster at a time.
-            let is_refused = joint.stderr.contains("--etcd-cluster");
-            let has_both = joint.stdout.contains("main and events");
-            assert!(is_refused || has_both, "{joint:?}");
-        } else {
-            shell = shell.with_binary(released_program());
-        }
-
-        assert!(shell.run("list --invoke").await.stdout.contains("events"));
-        for etcd in ["main", "events"] {
-            let plan = format!("plan --etcd-cluster {etcd} --save {etcd}.json --invoke");
-            for command in [plan, format!("apply {etcd}.json --invoke")] {
-                let output = shell.run(&command).await;
-                assert_eq!(output.code, 0, "{output:?}");
-            }
-        }
-
-        let volumes = account.volumes().await;
-        assert_eq!(volumes.iter().filter(|it| it.snapshot.is_some()).count(), 2);
-    }
 }

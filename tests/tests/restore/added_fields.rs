@@ -1,8 +1,6 @@
 //! The fields that the manual or a message says to add, each added to the event that the operator
 //! holds at that moment.
 
-use scenarios::cli::TestShell;
-
 use super::joint::{OLDER_POINT, live_volumes, rollback_event, six_volumes};
 use super::*;
 
@@ -109,7 +107,7 @@ async fn zones_of_one_part_are_refused_with_the_event_for_all() {
 
     let refused = restore.invoke(event).await.unwrap();
 
-    assert_eq!(refusal_types(&refused), ["InvalidRequest"]);
+    assert_eq!(refusal_types(&refused), ["ZonesSplit"]);
     assert_eq!(refused.get("apply"), None);
     restore_from(&restore, advised_event(&refused, "refusals")).await;
     let zones = live_volumes(&account).await.into_iter().map(|it| it.zone);
@@ -121,7 +119,8 @@ async fn etcd_cluster_that_stays_in_the_other_zone_is_named_until_both_have_move
     let account = LocalAws::account();
     running_node(&account, POINT).await;
     let restore = start_restore(&account).await;
-    let rollback = main_event(json!({"replace": true, "allow_attached": true}));
+    let rollback =
+        main_event(json!({"replace": true, "allow_attached": true, "allow_split_zones": true}));
     let moved = with_fields(&rollback, json!({"zone": NEW_ZONE}));
     let names = |planned: &Value, etcd: &str| {
         let mut warnings = planned["warnings"].as_array().unwrap().iter();
@@ -142,7 +141,7 @@ async fn etcd_cluster_that_stays_in_the_other_zone_is_named_until_both_have_move
 }
 
 #[tokio::test]
-async fn advised_size_reaches_only_the_etcd_clusters_that_were_enlarged() {
+async fn current_size_reaches_only_the_etcd_clusters_that_were_enlarged() {
     for (enlarged, is_lost) in [(&BOTH[..1], false), (&BOTH[1..], true), (&BOTH[..], false)] {
         let account = LocalAws::account();
         let mut cluster = six_volumes(&account, "").await;
@@ -159,9 +158,7 @@ async fn advised_size_reaches_only_the_etcd_clusters_that_were_enlarged() {
         }
         let restore = start_restore(&account).await;
         let event = with_fields(&rollback_event(), json!({"recovery_point": POINT}));
-        let planned = restore.invoke(event).await.unwrap();
-
-        restore_from(&restore, advised_event(&planned, "warnings")).await;
+        restore_from(&restore, event).await;
 
         for etcd in BOTH {
             let size = if enlarged.contains(&etcd) { 40 } else { 20 };
@@ -190,10 +187,8 @@ async fn lost_volumes_that_were_encrypted_since_the_point_get_their_key_again() 
     let restore = start_restore(&account).await;
     let event = json!({"etcd_cluster": "main,events", "recovery_point": OLDER_POINT});
 
-    let planned = restore.invoke(main_event(event)).await.unwrap();
+    restore_from(&restore, main_event(event)).await;
 
-    assert!(!is_accepted(&planned), "{planned:#}");
-    restore_from(&restore, advised_event(&planned, "warnings")).await;
     for etcd in BOTH {
         let keys = restored(&account, etcd, |it| it.kms_key.unwrap_or_default()).await;
         assert_eq!(keys, [KEY; 3], "{etcd}");
@@ -270,28 +265,4 @@ async fn structured_advice_keeps_the_parts_that_older_clis_expect() {
         remedy["send"]["restore"]["also"][0]["etcd_cluster"],
         "events"
     );
-}
-
-#[tokio::test]
-async fn cli_advises_the_size_for_one_etcd_cluster() {
-    let account = LocalAws::account();
-    let cluster = six_volumes(&account, "").await;
-    for member in MEMBERS {
-        let modify = account.ec2().modify_volume().size(40);
-        let modify = modify.volume_id(cluster.volume("events", member));
-        modify.send().await.unwrap();
-    }
-    let shell = TestShell::new(&account);
-
-    let planned = shell.run("plan --etcd-cluster main,events --replace").await;
-
-    let output = format!("{}{}", planned.stdout, planned.stderr);
-    let mut lines = output.lines().map(str::trim);
-    let command = lines.find(|line| line.starts_with("etcd-backup plan") && line.contains("size"));
-    let command = command.unwrap_or_else(|| panic!("{output}"));
-    let planned = shell.run_shell(&format!("{command} --json")).await;
-    let apply = serde_json::from_str::<Value>(&planned.stdout).unwrap()["apply"].take();
-    start_restore(&account).await.invoke(apply).await.unwrap();
-    assert_eq!(restored(&account, "main", |it| it.size).await, [20; 3]);
-    assert_eq!(restored(&account, "events", |it| it.size).await, [40; 3]);
 }

@@ -205,7 +205,7 @@ async fn interrupted_restore_of_a_quorum_continues_without_the_other_member() {
 }
 
 #[tokio::test]
-async fn advised_field_has_a_button() {
+async fn buttons_keep_the_current_size() {
     let account = LocalAws::account();
     let cluster = six_volumes(&account, "").await;
     for etcd in BOTH {
@@ -218,9 +218,7 @@ async fn advised_field_has_a_button() {
     let dashboard = Dashboard::start(&account).await;
     let plan = dashboard.invoke("plan", &rollback_event()).await;
 
-    let enlarged = dashboard.click(&plan, "Plan with size").await;
-
-    click_until_applied(&dashboard, enlarged).await;
+    click_until_applied(&dashboard, plan).await;
     assert_eq!(
         restored_from(&account).await,
         vec![(POINT.to_owned(), 40); 6]

@@ -109,7 +109,7 @@ async fn adaptive_volume_keeps_iops_and_throughput() {
 }
 
 #[tokio::test]
-async fn default_encryption_warns_about_kops_and_terraform_drift() {
+async fn default_encryption_needs_a_spec_change_before_the_apply() {
     let account = LocalAws::account();
     let event = setup_lost_volume(&account, None).await;
     account
@@ -123,16 +123,8 @@ async fn default_encryption_warns_about_kops_and_terraform_drift() {
     let plan = restore.invoke(event).await.unwrap();
     let result = restore.invoke(plan["apply"].clone()).await.unwrap();
 
-    let expected = [
-        "by default",
-        "Field cannot be changed: Encrypted",
-        "Terraform",
-        "encryptedVolume",
-    ];
-    assert!(
-        has_warning(&plan, "NewVolumeDiffers", &expected),
-        "{plan:#}"
-    );
+    let steps = plan["next_steps"].to_string();
+    assert!(steps.contains("encryptedVolume: true"), "{plan:#}");
     assert!(
         text(&result["acceptance"]["kops"]).contains("Field cannot be changed: Encrypted"),
         "{result:#}"

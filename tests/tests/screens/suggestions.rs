@@ -155,6 +155,12 @@ async fn suggestions_work_through_deployed_stack() {
     );
     user.run_shell(&user.find_suggestion("etcd-backup plan"))
         .await;
+    // The newest point is unverified, so the operator names the one before it.
+    let point = crate::backup::hours_ago(0);
+    user.run(&format!(
+        "plan --recovery-point {point} --name-prefix ours --invoke --save plan.json"
+    ))
+    .await;
     let policy_check = user
         .run_shell(&user.find_suggestion("--check-policies"))
         .await;
@@ -193,7 +199,7 @@ async fn assert_local_and_remote_errors_match(user: &Transcript) {
     for arguments in [
         "plan --cluster k8s.exampel.com",
         "plan --others empty",
-        "plan",
+        "plan --at 2020-01-01T00:00Z",
     ] {
         let local = user
             .shell

@@ -18,6 +18,8 @@ async fn plan_role_has_least_privilege() {
         .verified_point("events", "2026-11-23T02:00:00Z")
         .await;
     cluster.destroy_volume("events", "b").await;
+    // A plan reads the status of this node.
+    cluster.launch_node("eu-central-1a").await;
     let plan = TestFunction::plan().account(&account).start().await;
     account.clear_calls().await;
     for event in [

@@ -38,6 +38,8 @@ async fn restore_role_has_least_privilege() {
         cluster.verified_point(etcd, "2026-11-23T02:00:00Z").await;
     }
     cluster.destroy_volume("events", "b").await;
+    // A plan reads the status of this node.
+    cluster.launch_node("eu-central-1a").await;
     let initial_volumes = account.volumes().await;
     let builder = TestFunction::named("restore")
         .account(&account)

@@ -63,7 +63,6 @@ async fn replaced_data_is_reported_once_with_rollback_plan() {
         (&json!(good), &json!(emptied))
     );
     assert_eq!(verify.metric("DataReplaced", &[]), [0.0, 1.0, 0.0]);
-    let message = data["message"].as_str().unwrap();
     assert!(
         verify
             .logs()
@@ -75,19 +74,10 @@ async fn replaced_data_is_reported_once_with_rollback_plan() {
 
     let plan = TestFunction::plan().account(&account).start().await;
     let latest = json!({"cluster": CLUSTER, "etcd_cluster": "main", "recovery_point": "latest", "replace": true});
-    let plan_latest = async || plan.invoke(latest.clone()).await.unwrap();
-    let latest = plan_latest().await;
-    assert_eq!(latest["recovery_point"], later);
-    // The plan adds its options to the event at the end of the message.
-    assert!(
-        has_warning(&latest, "DataReplaced", &[message.trim_end_matches('}')]),
-        "{latest:#}"
-    );
-    verify.invoke(latest["verify"].clone()).await.unwrap();
-    let rollback = plan
-        .invoke(plan_latest().await["plan"].clone())
-        .await
-        .unwrap();
+    let unverified = plan.invoke(latest.clone()).await.unwrap();
+    assert!(unverified["apply"].is_null(), "{unverified:#}");
+    verify.invoke(unverified["verify"].clone()).await.unwrap();
+    let rollback = plan.invoke(latest).await.unwrap();
     assert_eq!(rollback["apply"]["recovery_point"], skipped, "{rollback:#}");
 }
 

@@ -34,7 +34,7 @@ pub struct RollbackCheck {
     pub plan: RestorePlan,
     slot: Slot,
     is_unverified: bool,
-    /// Whether `latest` finds no point until one is verified.
+    /// Whether no point can be restored until it is verified.
     needs_verification: bool,
 }
 
@@ -177,7 +177,7 @@ impl RollbackCheck {
         }
         if needs_verification {
             let message = text![
-                "{id} has no verified recovery point, so a default restore would fail. To verify \
+                "{id} has no verified recovery point, so a restore must wait for that. To verify \
                  one, or to see why it cannot be read, ",
                 Remedy::send(verify_event(id, slot))
             ];

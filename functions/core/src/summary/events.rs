@@ -3,6 +3,7 @@
 use etcd_backup_contract::advice::{Part, Remedy, Request, Span, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::summary::single_suggested_recovery;
 
 /// Returns the first restore event with the given mode suggested in `texts`.
 pub(super) fn suggested_restore<'a>(
@@ -21,6 +22,9 @@ pub(super) fn suggested_restore<'a>(
 /// Appends advice, and moves its request into a field, from which it can be pasted.
 pub(super) fn with_suggestion(mut summary: Summary, advice: &Text) -> Summary {
     if advice.is_question() {
+        if let Some(recovery) = single_suggested_recovery([advice]) {
+            summary.recover = Some(recovery.clone());
+        }
         let summary = summary.with_advice(&advice.first_step());
         if advice.requests().count() < advice.action_count() {
             return summary.with_sentence("`suggestion` says how to do either.");

@@ -72,10 +72,7 @@ fn summarize_plan(mut summary: Summary, result: &RestoreResult) -> Summary {
     // One recovery covers all etcd clusters that have lost quorum.
     let recovery = result
         .parts()
-        .find_map(|part| single_suggested_recovery(losses(result, part)))
-        .or_else(|| {
-            single_suggested_recovery(result.suggestion.iter().filter(|it| it.is_question()))
-        });
+        .find_map(|part| single_suggested_recovery(losses(result, part)));
     summary.recover = recovery.cloned();
     let words = |text: &str| text.split_whitespace().count();
     let limit = MAX_PLAN_WORDS - words(READ_WARNINGS);

@@ -287,7 +287,6 @@ pub(super) fn suggest_plan(
         cluster: Some(cluster.to_owned()),
         etcd_cluster: Some(etcd_cluster.to_owned()),
         recovery_point: Some(point.to_string()),
-        replace: Some(true),
         ..Event::default()
     });
     screen.fallback_command(PREVIEW_RESTORE, plan);

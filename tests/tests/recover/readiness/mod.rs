@@ -376,7 +376,7 @@ async fn aws_request_id_appears_in_error_and_log() {
 }
 
 #[tokio::test]
-async fn summary_says_first_that_a_default_restore_needs_verification() {
+async fn summary_says_first_that_no_point_is_verified() {
     let account = LocalAws::account();
     let cluster = KopsCluster::builder(CLUSTER)
         .etcd(["main"])
@@ -398,8 +398,6 @@ async fn summary_says_first_that_a_default_restore_needs_verification() {
 
         let checked = restore.invoke(json!({"check": true})).await.unwrap();
 
-        let planned = restore.invoke(json!({"cluster": CLUSTER})).await;
-        assert_eq!(planned.is_ok(), is_verified);
         assert_eq!(checked["outcome"], "ready");
         assert_eq!(
             checked["summary"].as_str().unwrap().starts_with("Ready"),

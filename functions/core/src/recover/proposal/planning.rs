@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -383,12 +384,9 @@ fn ensure_no_awaited_point(
         at: Some(time),
         ..again.clone()
     };
-    let (name, newer, older) = (points.name(), pending.readable(), selected.slot.readable());
+    let (name, newer) = (etcd_clusters([points.name()]), pending.readable());
     let message = Text::from_steps([
-        text![
-            "Decide whether to keep newer data: that of etcd {name} from {older} to the pending \
-             point {newer}"
-        ],
+        text!["Decide whether to keep the newer data of {name} in the pending point {newer}"],
         text![
             "To keep it, wait a few minutes, and then ",
             again,

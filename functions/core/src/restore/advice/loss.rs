@@ -3,16 +3,18 @@
 //! While the question is open, no other advice adds a point, a time or `replace` to the event,
 //! because that would answer it.
 
+use std::collections::BTreeSet;
 use std::mem::discriminant;
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
-use etcd_backup_contract::humanize::{etcd_clusters, format_utc, members};
+use etcd_backup_contract::humanize::{etcd_clusters, members};
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{text, verify};
 
 use super::offer::{Advisor, Offer};
 use crate::model::catalog::{DataEntry, DataRequest};
 use crate::model::ec2::commands;
+use crate::model::ec2::ids::Member;
 
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -48,6 +50,10 @@ impl Advisor<'_> {
         selected: &DataEntry,
     ) -> Option<Offer> {
         let mut event = self.request.original();
+        // Only a plan that names untrusted snapshots can select them, so that plan asks.
+        if selected.point.is_none() && event.snapshot.is_none() && event.snapshots.is_none() {
+            return None;
+        }
         if let Some(region) = self.copied_from {
             event.source_region = Some(region.to_string());
         }
@@ -85,10 +91,11 @@ impl Advisor<'_> {
         };
         let owners = health.member_list.volumes.iter();
         let owners = owners.filter(|(_, volume)| kept.contains(volume));
-        let owners = members(owners.map(|(member, _)| member));
+        let owners: BTreeSet<&Member> = owners.map(|(member, _)| member).collect();
+        let owners = members(owners);
         let (name, ids) = (self.name(), join(kept.iter().map(|volume| &volume.id)));
         Some(Loss {
-            finding: text!["that of {owners} of {name} ({ids})"],
+            finding: text!["of {owners} of {name} ({ids})"],
             keep,
             accept: Event {
                 replace: Some(true),
@@ -127,12 +134,12 @@ impl Advisor<'_> {
                 Keep::Verify(verify),
             )
         };
-        let (name, newer, older) = (self.name(), slot.readable(), format_utc(selected.time));
+        let (name, newer) = (self.name(), slot.readable());
         let accept = self
             .request
             .plan_point(&Slot::at(selected.time).to_string());
         Some(Loss {
-            finding: text!["that of {name} from {older} to the {state} point {newer}"],
+            finding: text!["of {name} in the {state} point {newer}"],
             keep,
             accept: Event {
                 source_region: event.source_region.clone(),
@@ -219,7 +226,7 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
     };
     let findings = Text::join(losses.iter().map(|loss| &loss.finding), ", and ");
     Some(Text::from_steps([
-        text!["Decide whether to keep newer data: ", findings],
+        text!["Decide whether to keep the newer data ", findings],
         text![
             "To keep it, ",
             keep,

@@ -450,7 +450,10 @@ fn next_plan(
     // whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();
-    if (has_volumes && choice.is_applied && is_lost) || offer.follows_proven_wipe(other) {
+    let must_ask = history.copies().is_none() && other.health.has_data_to_keep();
+    if (has_volumes && choice.is_applied && is_lost && !must_ask)
+        || offer.follows_proven_wipe(other)
+    {
         offer.replace(other.needs_restore(history.copies()));
     }
     if offer.explanations.iter().any(Text::requires_setting) {

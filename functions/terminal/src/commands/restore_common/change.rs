@@ -6,7 +6,6 @@ use etcd_backup_contract::restore::{Event, Response, RestoreResult};
 use etcd_backup_operations::restore::RestoreService;
 use etcd_backup_operations::{OperationError, PartialResult};
 
-use super::older_stack::send_with_fallback;
 use super::screens::{RefusalExitPolicy, render_response};
 use crate::command_line::CommandLine;
 use crate::output::CliOutput;
@@ -17,15 +16,7 @@ pub(crate) async fn apply_or_undo(
     event: Event,
     session: &mut CliSession,
 ) -> Result<CliOutput, OperationError> {
-    let send = async |event| session.run_operation::<RestoreService>(event).await;
-    let outcome = if session.options.invoke {
-        send_with_fallback(event, Event::default(), send, |note| {
-            session.spinner.note(note);
-        })
-        .await
-    } else {
-        send(event).await
-    };
+    let outcome = session.run_operation::<RestoreService>(event).await;
     // Record the commands before returning an error, because its message may suggest the undo.
     if let Some(result) = restore_result(&outcome) {
         record_next_commands(result, session);

@@ -3,7 +3,6 @@
 
 pub(super) mod change;
 mod interrupted;
-pub(super) mod older_stack;
 mod refused;
 pub(super) mod related;
 pub(super) mod risks;

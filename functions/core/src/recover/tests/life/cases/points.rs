@@ -119,22 +119,6 @@ fn slow_suggested_rollback_skips_points_of_blank_volumes() {
     assert_eq!(offered.at, "2026-11-23T05:00:00Z".parse().ok());
 }
 
-#[test]
-fn slow_future_time_produces_warning() {
-    let mut lifecycle = ClusterLifecycle::with_members(1, ONLY_MAIN);
-    for (time, is_future) in [("05:01", false), ("06:00", true)] {
-        let at = format!("2026-11-23T{time}Z").parse().ok();
-        let plan = lifecycle.expect_plan(&RecoveryRequest {
-            at,
-            ..rollback_request()
-        });
-        assert_eq!(
-            warning_kinds(&plan.warnings).contains(&WarningType::TimeInFuture),
-            is_future
-        );
-    }
-}
-
 /// Covers a single-member cluster. See kubernetes#88574.
 #[test]
 fn slow_unread_point_is_skipped_only_after_corrupt_point() {

@@ -235,8 +235,8 @@ fn slow_data_that_a_manual_restore_discarded_is_not_restored_silently() {
 
     // Only the restored volumes record their point, but the retired ones still show a restore.
     life.lose_all_volumes("main");
-    let plan = life.plan(cluster_event()).unwrap();
-    assert!(warning_kinds(&plan.warnings).contains(&WarningType::DataReplaced));
+    let reply = life.invoke_restore(&cluster_event()).unwrap();
+    assert!(reply.summary.sentences.contains("lost before any backup"));
 }
 
 #[test]
