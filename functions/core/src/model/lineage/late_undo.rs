@@ -28,6 +28,8 @@ pub(crate) struct LateUndo {
     pub after: Option<Slot>,
     /// Whether a restore would also discard a new etcd, about which the operator must be asked.
     has_rival: bool,
+    /// Whether a quorum is intact. Otherwise `replace` could discard a survivor without a question.
+    is_intact: bool,
     /// The line that etcd left, and when.
     from: LineId,
     at: Timestamp,
@@ -66,6 +68,7 @@ impl Lineage {
                     left,
                     after,
                     has_rival: self.branch(None).rival().is_some(),
+                    is_intact: self.is_intact,
                     from,
                     at: time,
                 });
@@ -191,7 +194,7 @@ impl LateUndo {
         let LongRun { first, last } = self.left;
         let plan = Event {
             recovery_point: (!self.has_rival).then(|| last.to_string()),
-            replace: (!self.has_rival).then_some(true),
+            replace: (self.is_intact && !self.has_rival).then_some(true),
             ..id.event(Mode::Plan)
         };
         let purpose = if self.has_rival {

@@ -10,7 +10,6 @@ use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
-use jiff::Timestamp;
 
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
@@ -93,7 +92,7 @@ pub(super) fn ensure_data_not_replaced(
     refuse_if_any(
         questions
             .iter()
-            .filter_map(|it| question(it, proposer.now))
+            .filter_map(|it| question(it, proposer))
             .collect(),
     )
 }
@@ -124,7 +123,7 @@ fn find_replacement(
 }
 
 /// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
-fn question(group: &[ReplacedData<'_>], now: Timestamp) -> Option<Refusal> {
+fn question(group: &[ReplacedData<'_>], proposer: &Proposer<'_>) -> Option<Refusal> {
     let before = group.iter().map(|it| it.replacement.before).max()?;
     let after = group.iter().map(|it| it.replacement.after).min()?;
     let newest = group.iter().map(|it| it.newest).max()?;
@@ -134,6 +133,7 @@ fn question(group: &[ReplacedData<'_>], now: Timestamp) -> Option<Refusal> {
         etcd_cluster: Some(names.join(",")),
         at: Some(slot.time()),
         replace: true,
+        kms_key: proposer.request.kms_key.clone(),
         ..commands::recover(cluster)
     };
     let mut earlier_answers = Text::default();
@@ -163,7 +163,7 @@ fn question(group: &[ReplacedData<'_>], now: Timestamp) -> Option<Refusal> {
         ". For the last point before the change, ",
         roll_back_to(before),
     ];
-    let copies = group.first()?.points.copies_warning(None, now);
+    let copies = group.first()?.points.copies_warning(None, proposer.now);
     Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(copies.map(|it| it.message)))
 }
 

@@ -223,7 +223,7 @@ impl ClusterLifecycle {
 }
 
 fn is_about_loss(advice: &Text) -> bool {
-    advice.contains("Decide whether to keep newer data")
+    advice.contains("Decide whether to keep")
 }
 
 /// Verifies the newer point if that would keep it. The other ways to keep data end without a

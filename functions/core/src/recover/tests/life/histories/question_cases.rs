@@ -15,6 +15,7 @@ use super::steps::Step::{
     StartOnBlankVolumes, Undo, Wait, Wipe,
 };
 use super::steps::{Ids, Members, Step};
+use super::storage::is_tagged;
 use crate::recover::{Outcome, ProposalOutcome, RecoveryRequest};
 
 const START_EMPTY: [Step; 2] = [Lose(Members::All), StartOnBlankVolumes(Ids::New)];
@@ -129,7 +130,9 @@ fn blank_volumes_that_return_after_days_lead_to_the_point_that_was_left_behind()
     for size in [1, 3] {
         let (restored, _) = restored_over_blank_volumes(size);
         let (_, left_behind) = restored.newest_data();
-        let returned = restored.then(&[ReturnRetiredVolumes, BACK_UP]);
+        let mut returned = restored.then(&[ReturnRetiredVolumes]);
+        returned.delete_volumes(|volume| !is_tagged(volume));
+        let returned = returned.then(&[BACK_UP]);
         let from_alarm = plan_events(&returned.life.data_alarms[0].message).remove(0);
         for event in [Event::default(), from_alarm] {
             assert_eq!(returned.data_after_following(event), left_behind);
