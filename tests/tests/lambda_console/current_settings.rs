@@ -103,7 +103,7 @@ async fn disabled_key_leads_to_the_snapshots_encryption() {
         .await
         .unwrap_err();
     let first_line = json!(error.error_message.lines().next());
-    site.follow(events_with(&first_line, "kms_key").remove(0))
+    site.follow(events_with(&first_line, "kms_key").pop().unwrap())
         .await;
 
     assert_restored(&account, 1, None, 40).await;

@@ -261,7 +261,7 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
         }
         NextAction::Suggestion(advice) => with_suggestion(summary, advice),
         NextAction::Steps(Some(Remedy::AskRestore)) => summary.with_sentence(
-            "Leave the nodes running, and fix the cause that `warnings` names. To check again, \
+            "Stop no node yet, and fix the cause that `warnings` names. To check again, \
              send the event under `plan` to the `restore` function.",
         ),
         NextAction::Steps(Some(Remedy::Apply))

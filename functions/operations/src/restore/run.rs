@@ -1,6 +1,7 @@
 //! One run of a list, a plan, an apply or an undo: observe, plan, execute, report.
 
 use etcd_backup_contract::advice::Request;
+use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::field;
@@ -286,7 +287,7 @@ impl RestoreRunner<'_> {
         let outcomes = execute::apply(inputs, &self.restore.ec2, self.run).await;
 
         let stop_reason = describe_stops(plans.iter().map(|plan| &plan.etcd_cluster), &outcomes)
-            .map(|reason| reason.and(key_advice(parts, &plans, &outcomes)));
+            .map(|reason| with_key_advice(reason, parts, &plans, &outcomes));
         let progress: Vec<_> = plans
             .iter()
             .zip(outcomes.iter().map(|it| &it.progress))
@@ -423,16 +424,25 @@ impl RestoreRunner<'_> {
     }
 }
 
-/// Returns the way past a key that does not work, if a part has stopped before its volumes could be
+/// Adds the way past a key that does not work, if a part has stopped before its volumes could be
 /// used. EC2 refuses to create such a volume, or deletes it.
-fn key_advice(
+fn with_key_advice(
+    reason: Text,
     parts: &[EventPart<RestoreRequest>],
     plans: &[RestorePlan],
     outcomes: &[ExecutionOutcome],
-) -> Option<Text> {
-    let apply = Event::join(parts.iter().map(|part| part.event.clone()))?;
+) -> Text {
+    let apply = Event::join(parts.iter().map(|part| part.event.clone())).unwrap_or_default();
     let is_before_use = |it: &ExecutionOutcome| it.progress.last_completed < Some(StepName::Wait);
     let stopped = plans.iter().zip(outcomes);
     let mut stopped = stopped.filter(|(_, it)| it.stop_reason.is_some() && is_before_use(it));
-    stopped.find_map(|(plan, _)| plan.snapshot_key_advice(&apply))
+    let Some(advice) = stopped.find_map(|(plan, _)| plan.snapshot_key_advice(&apply)) else {
+        return reason;
+    };
+    // With two plans to choose from, each event must stand beside its purpose.
+    let reason = reason.map_parts(|part| match part {
+        Part::Do(Remedy::PlanAgain(_)) => Remedy::send(apply.to_plan()).into(),
+        other => other.clone(),
+    });
+    reason.and(Some(advice))
 }

@@ -19,7 +19,7 @@ use crate::model::ec2::volume::Volume;
 /// A suspected zone outage: both a member's volume and its node's host are impaired.
 pub(crate) struct ZoneOutage<'a> {
     pub volume: &'a Volume,
-    node: InstanceId,
+    pub node: InstanceId,
 }
 
 impl<'a> ZoneOutage<'a> {
@@ -45,8 +45,8 @@ impl<'a> ZoneOutage<'a> {
         let Volume { id, zone, .. } = self.volume;
         let node = &self.node;
         text![
-            "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. The other \
-             nodes would stay stopped while you wait for this one. If only its host has failed, \
+            "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. etcd could not \
+             start again until that node has terminated. If only its host has failed, \
              terminate the node, and try again once it has terminated: ",
             commands::terminate([node]),
         ]

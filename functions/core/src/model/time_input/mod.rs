@@ -64,7 +64,7 @@ pub enum ParseTimeError {
     InFuture(Timestamp),
     /// A restore's time has no date, and was long ago. Holds the current time.
     #[error(
-        "has no date, and was last over {MAX_HOURS_WITHOUT_DATE} hours ago. It is now {now}. \
+        "has no date, and would mean over {MAX_HOURS_WITHOUT_DATE} hours ago. It is now {now}. \
          {CORRECT_THE_ZONE}",
         now = format_utc(*.0)
     )]

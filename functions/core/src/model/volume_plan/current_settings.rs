@@ -64,7 +64,7 @@ pub(crate) fn keep_key(
         return None;
     }
     let mut keys = Vec::new();
-    let mut has_changed = false;
+    let (mut has_changed, mut would_decrypt) = (false, false);
     // A lost volume may have been unencrypted only because it was lost before the others got a key.
     for member in members
         .iter()
@@ -77,10 +77,15 @@ pub(crate) fn keep_key(
             key => key.clone(),
         };
         has_changed |= key.is_some() && key != inherited.key;
+        would_decrypt |= !inherited.is_encrypted;
         keys.push(key);
     }
     if !has_changed {
         return None;
+    }
+    // Members that differ only in their keys agree that their Secrets are encrypted.
+    if would_decrypt && keys.iter().all(Option::is_some) {
+        keys.truncate(1);
     }
     match shared(keys) {
         Some(key) => overrides.kms_key = key,

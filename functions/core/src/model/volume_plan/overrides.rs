@@ -5,6 +5,9 @@ use etcd_backup_contract::error::InvalidInput;
 /// The value of `kms_key` that keeps the snapshot's encryption.
 pub const SNAPSHOT_KEY: &str = "snapshot";
 
+/// A key ID is a UUID.
+const KEY_ID_LENGTH: usize = 36;
+
 /// Volume settings that override those recorded with the snapshot.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct VolumeOverrides {
@@ -54,7 +57,12 @@ pub fn parse_kms_key(input: &str) -> Result<String, InvalidInput> {
     }
     // The characters of an alias (KMS API reference, `CreateAlias`) also cover ARNs and IDs.
     let is_valid = |it: char| it.is_ascii_alphanumeric() || ":/_-".contains(it);
-    if key.is_empty() || !key.chars().all(is_valid) {
+    let is_id =
+        key.len() == KEY_ID_LENGTH && key.chars().all(|it| it.is_ascii_hexdigit() || it == '-');
+    let has_prefix = ["arn:", "alias/", "mrk-"]
+        .iter()
+        .any(|prefix| key.starts_with(prefix));
+    if !(is_id || has_prefix) || !key.chars().all(is_valid) {
         return Err(format!("it is not a KMS key's ARN, ID or alias, or `{SNAPSHOT_KEY}`").into());
     }
     Ok(key.to_owned())

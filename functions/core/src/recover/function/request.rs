@@ -57,6 +57,9 @@ impl RecoverEventOptions {
         let request = RecoveryRequest {
             etcd_clusters,
             at: parse_at(event.at.as_deref(), now)?,
+            unlikely_time: check_rollback_time(event.at.as_deref(), now)
+                .err()
+                .filter(|_| event.id.is_none()),
             initialization_rate: with_field_name(
                 field!(recover.initialization_rate),
                 rate.transpose(),
@@ -75,9 +78,7 @@ impl RecoverEventOptions {
             id: None,
         };
         check_undo(&request)?;
-        if event.id.is_none() && event.replace_member.is_none() {
-            check_rollback_time(event.at.as_deref(), now)?;
-        }
+
         Ok(Self {
             cluster,
             replacement: parse_replacement(event, &request)?,

@@ -50,8 +50,8 @@ pub(super) fn manual_restore_up_to(etcd_cluster: &EtcdClusterId, limit: Option<T
 }
 
 fn describe_plan(etcd_cluster: &EtcdClusterId, selection: Event) -> Text {
-    // Without a point or a time, the plan may have to ask about a survivor first.
-    let is_chosen = selection != Event::default();
+    // Without a point, the plan may have to ask about a survivor first.
+    let is_chosen = selection.recovery_point.is_some();
     let plan = Event {
         replace: is_chosen.then_some(true),
         ..etcd_cluster.event(Mode::Plan).or(selection)

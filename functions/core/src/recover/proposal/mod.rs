@@ -17,6 +17,7 @@ mod candidates;
 pub(super) mod check;
 mod damaged;
 mod newer_backup;
+mod pending;
 mod planning;
 mod rebuild;
 mod risks;

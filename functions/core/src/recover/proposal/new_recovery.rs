@@ -9,6 +9,7 @@ use etcd_backup_contract::{links, text};
 
 use super::anchor::create_record;
 use super::outcome::{ProposalError, ProposalOutcome};
+use super::pending::ensure_no_awaited_point;
 use super::planning::{EtcdRecoveryPlan, plan};
 use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
@@ -38,6 +39,9 @@ pub(super) fn propose_new_recovery(
         now,
         ..
     } = proposer;
+    if let Some(reason) = &request.unlikely_time {
+        return Err(Refusal::invalid(reason).into());
+    }
     refuse_failover(proposer)?;
     let SelectedTargets {
         restored,
@@ -72,6 +76,7 @@ pub(super) fn propose_new_recovery(
         warnings.extend(planned.warnings);
         preflight_calls.extend(planned.retirements.into_iter().map(AwsCall::Retag));
     }
+    ensure_no_awaited_point(proposer, &restored, &etcd)?;
     for RecoveryTarget { points, members } in &unrestored {
         if would_not_survive_restart(members) {
             warnings.push(

@@ -4,8 +4,6 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::humanize::etcd_clusters;
-use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
@@ -32,8 +30,6 @@ use crate::model::point::survivor::lost_survivor_warning;
 use crate::model::recovery::record::{MemberIntent, RecoveryRecord, RestoredEtcdCluster};
 use crate::model::restore_tags::retirement::TagChange;
 use crate::model::snapshot::ManagedSnapshot;
-use crate::model::volume_plan::newer_data::awaited_point;
-use crate::recover::points::PointCatalog;
 use crate::recover::volume_plan::{
     CheckedVolumePlan, RebuildLayout, RecoveryVolumePlanner, RestoredMember,
 };
@@ -208,9 +204,7 @@ fn plan_rollback(
     if !request.replace {
         ensure_not_from_deleted_cluster(target, point)?;
     }
-    if !request.is_check && request.id.is_none() {
-        ensure_no_awaited_point(proposer, points, point)?;
-    }
+
     // A readiness check treats the point as if it had been requested explicitly.
     if request.at.is_none() && !request.is_check {
         ensure_data_not_replaced(proposer, points, point)?;
@@ -366,33 +360,4 @@ fn is_unused_recovery_volume(volume: &Volume, records: &[RecoveryRecord]) -> boo
         && records
             .iter()
             .any(|record| record.id.as_str() == restore_tags.restore)
-}
-
-/// Asks whether to wait for a newer point that EBS is about to complete.
-fn ensure_no_awaited_point(
-    proposer: &Proposer<'_>,
-    points: &PointCatalog<'_>,
-    selected: &RecoveryPoint,
-) -> Result<(), Refusal> {
-    let Proposer { request, now, .. } = proposer;
-    let time = selected.slot.time();
-    let Some(pending) = awaited_point(&points.all, points.lineage(), time, request.at, *now) else {
-        return Ok(());
-    };
-    let again = request.to_command(&points.etcd_cluster.cluster);
-    let without = Recover {
-        at: Some(time),
-        ..again.clone()
-    };
-    let (name, newer) = (etcd_clusters([points.name()]), pending.readable());
-    let message = Text::from_steps([
-        text!["Decide whether to keep the newer data of {name} in the pending point {newer}"],
-        text![
-            "To keep it, wait a few minutes, and then ",
-            again,
-            ". To recover without it, ",
-            without
-        ],
-    ]);
-    Err(Refusal::new(RefusalKind::ChoiceRequired, message))
 }

@@ -20,6 +20,7 @@ use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::recovery::unfinished::{ExecutionState, UnfinishedRecovery};
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::MAIN;
 
@@ -156,6 +157,17 @@ fn matches_record(proposer: &Proposer<'_>, record: &RecoveryRecord) -> bool {
     let intent = &record.intent;
     if !request.etcd_clusters.is_empty() && !request.etcd_clusters.iter().eq(intent.etcd.keys()) {
         return false;
+    }
+    // An operator whose key does not work starts over with another.
+    if let Some(field) = &request.kms_key
+        && record.is_preparing()
+    {
+        let key = VolumeOverrides::default()
+            .with_key_field(Some(field.clone()))
+            .kms_key;
+        if intent.etcd.values().any(|restored| restored.key != key) {
+            return false;
+        }
     }
     if record.has_survivor_rebuild() {
         return request.wants_newest_data();

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::recover::Way;
@@ -26,6 +27,8 @@ pub struct RecoveryRequest {
     pub etcd_clusters: BTreeSet<EtcdCluster>,
     /// The point in time to restore.
     pub at: Option<Timestamp>,
+    /// Why `at` was probably not meant, if so. That refuses a new recovery, but not a resumed one.
+    pub unlikely_time: Option<Text>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     pub initialization_rate: Option<u32>,
     /// The key that encrypts the new volumes, or `snapshot`.

@@ -141,6 +141,7 @@ impl PointCatalog<'_> {
             let recover_exact_point = Recover {
                 etcd_cluster: Some(etcd_cluster.name.to_string()),
                 at: Some(point.slot.time()),
+                kms_key: request.kms_key.clone(),
                 replace: request.replace,
                 again: request.again,
                 ..commands::recover(&etcd_cluster.cluster)

@@ -281,7 +281,8 @@ fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Op
         observed, request, ..
     } = proposer;
     let health = observed.assess_members(points.name());
-    if !request.applies_to(points.name()) || !(request.replace || health.needs_recovery()) {
+    let is_needed = !request.wants_newest_data() || health.quorum() != QuorumState::Available;
+    if !request.applies_to(points.name()) || !is_needed {
         return None;
     }
     let (outages, backups) = (

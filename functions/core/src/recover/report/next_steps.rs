@@ -57,7 +57,7 @@ fn key_advice(run: RecoveryContext<'_>) -> Option<Text> {
         ..record.new_recovery_command(record.intent.at)
     };
     Some(text![
-        "If the KMS key cannot be used, keep the snapshots' encryption instead: ",
+        "To keep the snapshots' encryption if the KMS key cannot be used, ",
         recovery
     ])
 }

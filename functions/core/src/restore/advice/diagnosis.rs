@@ -57,7 +57,10 @@ pub(super) fn describe(situation: &Situation<'_>, selection: &RestoreSelection<'
         state => state,
     });
     highlights.is_repairable = !situation.repair_steps().is_empty();
-    let missing = own.health.missing_evidence().join(", ");
+    // The groups were checked, even if `replace` excuses the stopped ones.
+    let mut health = own.health.clone();
+    health.signals.groups = situation.observed.groups.as_deref();
+    let missing = health.missing_evidence().join(", ");
     highlights.not_checked = Some(format!("Not checked: {missing}."));
     highlights
 }

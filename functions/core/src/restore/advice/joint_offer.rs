@@ -80,7 +80,10 @@ pub(super) fn describe_offers(own: &[Offer], joining: &Joining) -> Text {
     if own.iter().any(|it| it.loss.is_some() && !it.is_rehearsal)
         && let Some(question) = loss::ask(&all)
     {
-        return question;
+        let explanations = explain(own, &joining.offers);
+        return explanations
+            .into_iter()
+            .fold(question, |text, next| text.and(Some(next)));
     }
     let mut sentences = explain(own, &joining.offers);
     sentences.extend(joining.describe_limit());

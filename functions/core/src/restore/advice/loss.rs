@@ -15,6 +15,7 @@ use super::offer::{Advisor, Offer};
 use crate::model::catalog::{DataEntry, DataRequest};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
+use crate::model::kops::zone_outage::ZoneOutage;
 
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -37,7 +38,10 @@ pub(crate) struct Loss {
 enum Keep {
     /// Remove the tags of a member's other volumes, with this advice.
     Untag(Text),
-    Rebuild,
+    Rebuild {
+        /// Whether `recover` would be refused until a zone is back.
+        awaits_zone: bool,
+    },
     Wait,
     Verify(Slot),
 }
@@ -85,7 +89,15 @@ impl Advisor<'_> {
         } else if health.can_rebuild() {
             let (survivors, volumes) = (health.survivors(), health.member_list.volumes.iter());
             let surviving = volumes.filter(|(member, _)| survivors.contains(member));
-            (surviving.map(|(_, it)| *it).collect(), Keep::Rebuild)
+            let (cluster, signals) = (&self.etcd_cluster.cluster, health.signals);
+            let outages = signals
+                .status_checks
+                .map(|it| ZoneOutage::find_all(cluster, signals.volumes, it));
+            let awaits_zone = outages.is_some_and(|outages| !outages.is_empty());
+            (
+                surviving.map(|(_, it)| *it).collect(),
+                Keep::Rebuild { awaits_zone },
+            )
         } else {
             return None;
         };
@@ -213,7 +225,14 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
                 Text::join(commands, ", ")
             ]
         }
-        Keep::Rebuild => text![commands::recover(&first.etcd_cluster.cluster)],
+        Keep::Rebuild { awaits_zone } => {
+            let wait = if *awaits_zone {
+                "wait for the zone that is down, and then "
+            } else {
+                ""
+            };
+            text![wait, commands::recover(&first.etcd_cluster.cluster)]
+        }
         Keep::Wait => text!["wait a few minutes, and then ", Remedy::send(undecided)],
         Keep::Verify(slot) => {
             let verify = verify::Event {
@@ -230,7 +249,7 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
         text![
             "To keep it, ",
             keep,
-            ". To restore without it, ",
+            ". To restore a point instead, which loses all later writes, ",
             Remedy::send(Event::join(accepting)?)
         ],
     ]))

@@ -48,6 +48,8 @@ pub(crate) fn refusal(situation: &Situation<'_>, members: &[MemberRestorePlan]) 
         let part = joining.entry(id).or_insert(Event {
             replace: (!must_ask).then_some(true),
             allow_attached: plan.allow_attached,
+            at: situation.wanted.limit.map(|limit| limit.to_string()),
+            source_region: plan.source_region.clone(),
             ..id.event(Mode::Plan)
         });
         let zones = part.zones.get_or_insert_default();
@@ -112,7 +114,7 @@ fn find_splits<'a>(situation: &Situation<'_>, members: &'a [MemberRestorePlan]) 
         }
         let is_refused = situation.diagnosis.is_some()
             && !situation.request.allows(AllowedRisk::SplitZones)
-            && other.catalog.recommend(&DataRequest::default()).is_some();
+            && can_be_restored(other);
         let backups = LastBackups::from_points(&other.points);
         for restored in members {
             let namesake = MemberRef {
@@ -148,4 +150,10 @@ fn has_shared_zone(
     let own = snapshots.filter(|it| it.member_ref.member == restored.member_ref.member);
     let mut zones = own.map(|it| &it.volume.zone).chain([current_zone]);
     zones.any(|zone| Some(zone) == restored.previous_zone.as_ref())
+}
+
+fn can_be_restored(other: &EtcdClusterEvidence<'_>) -> bool {
+    let copies = other.catalog.copies.iter().map(|copies| &copies.catalog);
+    let mut all = copies.chain([&other.catalog]);
+    all.any(|catalog| catalog.recommend(&DataRequest::default()).is_some())
 }

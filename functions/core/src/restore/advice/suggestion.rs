@@ -58,7 +58,10 @@ pub(super) fn suggest(
     {
         return Some(question.into());
     }
-    if let Some(offer) = ask_about_loss(situation, selection) {
+    // The answer that accepts a loss would name discarded data without saying so.
+    if !is_discarded(situation, selection)
+        && let Some(offer) = ask_about_loss(situation, selection)
+    {
         return Some(offer.into());
     }
     match best {

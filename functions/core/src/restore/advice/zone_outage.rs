@@ -71,10 +71,11 @@ pub(super) fn leave_out_zone(
 ) -> Option<()> {
     let elsewhere = quorum_elsewhere(situation, sources)?;
     offer.event = limit_to_members(offer.event.clone(), &elsewhere);
+    let outage = situation.outages().into_iter().next()?;
+    let (zone, node) = (&outage.volume.zone, &outage.node);
     offer.explanations.push(text![
-        "If only a host has failed, terminate its node as the refusal says. Otherwise restore only ",
-        members(&elsewhere),
-    ]);
+"If only the host of {node} has failed, terminate that node. If {zone} is down, restore only ",
+members(&elsewhere), ", with ", field!(restore.allow_attached)]);
     Some(())
 }
 

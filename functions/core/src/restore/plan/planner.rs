@@ -199,6 +199,14 @@ fn plan_selection(
         &plans.restored,
     ));
 
+    // Those refusals say to stop the nodes.
+    if refusals
+        .iter()
+        .any(|it| it.kind == RefusalKind::ZoneImpaired)
+    {
+        refusals.retain(|it| it.kind != RefusalKind::VolumeAttached);
+    }
+
     let mut warnings = selection_warnings(situation, selection);
     warnings.extend(derived.warning);
     warnings.extend(staging.warning);

@@ -107,7 +107,7 @@ impl RestorePlan {
             ..part
         });
         Some(text![
-            "If the KMS key cannot be used, keep the snapshots' encryption instead: ",
+            "To keep the snapshots' encryption if the KMS key cannot be used, ",
             Remedy::send(Event::join(parts)?)
         ])
     }

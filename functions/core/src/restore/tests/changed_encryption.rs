@@ -170,12 +170,19 @@ fn operator_can_keep_the_snapshots_encryption() {
 }
 
 #[test]
-fn members_with_different_keys_keep_the_snapshots_key() {
+fn members_with_different_keys_keep_the_snapshots_key_if_it_has_one() {
     let mut volumes: Vec<Volume> = old_volumes()
         .into_iter()
         .map(with_key(Some("arn:old")))
         .collect();
     volumes[0].kms_key = Some("arn:new".to_owned());
+    let unencrypted = plan_restore(
+        &replace_request(),
+        volumes.clone(),
+        snapshots_with_key(None),
+    );
+    assert!(unencrypted.apply.kms_key.is_some() && has_early_step(&unencrypted, SET_KEY));
+
     let plan = plan_restore(
         &replace_request(),
         volumes,

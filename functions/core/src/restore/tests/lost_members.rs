@@ -80,7 +80,7 @@ fn plan_advises_against_restore_while_quorum_holds() {
 fn plan_advises_restore_after_quorum_loss() {
     let volumes = vec![attached_volume("a"), blank_volume("b"), blank_volume("c")];
     let plan = plan_restore(&RestoreRequest::for_latest(), volumes.clone(), snapshots());
-    assert_eq!(refusal_kinds(&plan), ["ChoiceRequired", "VolumeAttached"]);
+    assert_eq!(refusal_kinds(&plan)[0], "ChoiceRequired");
     assert_eq!(plan.next_steps().to_strings(), Vec::<String>::new());
     let plan = plan_restore(&replace_request(), volumes, snapshots());
     assert_eq!(

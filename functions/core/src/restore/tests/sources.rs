@@ -79,9 +79,15 @@ fn latest_accepts_skewed_staged_and_degraded_points() {
     );
 }
 
+const CORRUPT: &str = "corrupt reason=no WAL";
+
 #[test]
 fn latest_skips_a_corrupt_point_with_its_reason() {
-    let plan = plan_latest_with(&complete_point(NEWEST_SLOT).corrupt());
+    let plan = plan_latest_with(
+        &complete_point(NEWEST_SLOT)
+            .corrupt()
+            .with_verdict("c", CORRUPT),
+    );
     let (slot, warnings) = slot_and_warnings(plan);
     assert_eq!((slot.as_str(), warnings.len()), (SLOT, 1));
     assert!(
@@ -101,6 +107,7 @@ fn latest_gets_no_apply_for_an_older_point_than_the_recommended_one() {
         point(NEWEST_SLOT, &[Completed, Error, Completed]).verified(),
         newest().with_verdict("c", "unsupported reason=xfs"),
         newest().with_other_cluster_id("c"),
+        newest().corrupt(),
     ];
     for (points, is_unverified) in [(&unverified[..], true), (&with_quorum[..], false)] {
         for point in points {
@@ -136,6 +143,7 @@ fn skipped_point_list_is_truncated() {
     let at = |hour| {
         point(&format!("2026-11-23T{hour:02}:00:00Z"), &[Completed; 3])
             .corrupt()
+            .with_verdict("c", CORRUPT)
             .to_ec2_snapshots()
     };
     let all = (3..9).flat_map(at).chain(snapshots()).collect();

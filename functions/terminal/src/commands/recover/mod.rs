@@ -172,6 +172,8 @@ impl RecoverCommand {
         if flags.cluster.is_none() {
             flags.cluster = cluster_from_env()?.map(|cluster| cluster.to_string());
         }
+        // The function gets an absolute time, and cannot tell that it had no date.
+        self.check_time()?;
         flags.at = self.resolve_time(session)?;
         remote::recover(flags, self.confirmation_mode(), session).await
     }
@@ -194,6 +196,7 @@ impl RecoverCommand {
         let request = RecoveryRequest {
             etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
             at,
+            unlikely_time: self.check_time().err().map(|error| error.message),
             initialization_rate: self.initialization_rate,
             kms_key: self.kms_key.clone(),
             replace: self.replace,
@@ -249,9 +252,7 @@ impl RecoverCommand {
     /// Parses `--at` and records the result in the current command line.
     fn resolve_time(&self, session: &mut CliSession) -> Result<Option<Timestamp>, OperationError> {
         let at = self.at.as_ref();
-        if let Some(input) = at {
-            check_rollback_flag(input, time::now())?;
-        }
+
         let at = at
             .map(|input| session.parse_time(flag::AT, input, time::now()))
             .transpose()?;
@@ -262,6 +263,12 @@ impl RecoverCommand {
             .clone()
             .flag(flag::AT, at.map(|at| at.strftime("%FT%TZ")));
         Ok(at)
+    }
+
+    fn check_time(&self) -> Result<(), OperationError> {
+        self.at
+            .as_ref()
+            .map_or(Ok(()), |input| check_rollback_flag(input, time::now()))
     }
 
     async fn resolve_cluster(&self, session: &mut CliSession) -> Result<Cluster, OperationError> {

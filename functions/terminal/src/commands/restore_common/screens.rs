@@ -48,6 +48,11 @@ pub(crate) fn render_response(
 
 fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
     let mut screen = render_overview(result);
+    if result.apply.is_some() && result.parts().any(|part| part.highlights.has_running_node) {
+        screen.paragraph(
+            "First follow the steps to stop the control-plane nodes that are still running",
+        );
+    }
     if result.undo.is_some() && !verbose {
         screen.paragraph(text![
             "Only if you change your mind: stop the control-plane nodes, and then ",

@@ -335,7 +335,7 @@ pub(crate) fn permission_check_step() -> Step {
 /// Returns the only step of a plan that EC2 would deny.
 pub(crate) fn denied_step() -> Step {
     Step::new(text![
-        "Leave the nodes running, and fix what EC2 would deny. To check again, ",
+        "Stop no node yet, and fix what EC2 would deny. To check again, ",
         Remedy::AskRestore
     ])
 }

@@ -32,6 +32,7 @@ pub(super) struct Reply {
     pub summary: Summary,
     /// The result of a plan or an apply.
     pub result: Option<RestoreResult>,
+    pub suggestion: Option<Text>,
 }
 
 /// The invocations so far. The questions about an incident soon lead to the same ones, and the
@@ -144,10 +145,13 @@ impl Account {
     fn invoke_restore(&mut self, event: &Event) -> Result<Reply, Refusal> {
         let result = match parse(event) {
             JointOperation::List(request) => {
-                let response = Response::List(self.list(&request));
+                let list = self.list(&request);
+                let suggestion = list.suggestion.clone();
+                let response = Response::List(list);
                 return Ok(Reply {
                     summary: summary::rules::summarize_and_check(&response, event, now()),
                     result: None,
+                    suggestion,
                 });
             }
             JointOperation::Plan(parts) => {
@@ -174,6 +178,7 @@ impl Account {
         let response = Response::Restore(Box::new(result.clone()));
         Ok(Reply {
             summary: summary::rules::summarize_and_check(&response, event, now()),
+            suggestion: result.suggestion.clone(),
             result: Some(result),
         })
     }
@@ -309,6 +314,7 @@ impl Account {
         Reply {
             summary: summary::verify::summarize(&response, event.plan.as_deref()),
             result: None,
+            suggestion: None,
         }
     }
 }

@@ -179,7 +179,14 @@ impl<'a> Operator<'a> {
                 .sentences
                 .contains(&format!("the event under `{key}` to"))
         });
-        let next = named.next().and_then(|(_, request)| request);
+        let mut next = named.next().and_then(|(_, request)| request);
+        if let Some(question) = reply.suggestion.as_ref().filter(|it| it.is_question())
+            && summary.recover.is_some()
+            && next.is_none()
+        {
+            // This operator cannot use `recover`, and so gives up the survivors.
+            next = question.requests().last().cloned();
+        }
         if named.next().is_some() {
             return Err("a summary names several events".to_owned());
         }

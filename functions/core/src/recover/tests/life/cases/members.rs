@@ -1,5 +1,7 @@
 //! Cases covering membership and member health.
 
+use etcd_backup_contract::restore;
+
 use super::*;
 use crate::model::ec2::ids::InstanceId;
 use crate::model::ec2::scope::ClusterSet;
@@ -32,13 +34,11 @@ fn slow_leftover_volumes_are_backed_up_but_not_restored() {
         lifecycle.fail_members(MemberFault::VolumeLost, &lifecycle.sim.members.clone());
         lifecycle.advance_hours(2);
         assert_eq!(lifecycle.most_urgent().need, Need::Restore);
-        let plan = lifecycle
-            .plan(main_etcd_cluster().event(Mode::Plan))
-            .unwrap();
-        assert!(
-            plan.slot
-                .is_some_and(|slot| Some(slot.time()) >= status.verified)
-        );
+        let verified = restore::Event {
+            recovery_point: status.verified.map(|time| time.to_string()),
+            ..main_etcd_cluster().event(Mode::Plan)
+        };
+        let plan = lifecycle.plan(verified).unwrap();
         assert_eq!(
             (plan.refusals.len(), plan.members.len(), plan.retire.len()),
             (0, to, from - to)

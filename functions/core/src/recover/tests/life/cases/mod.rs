@@ -20,6 +20,7 @@ mod summaries;
 
 use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::backup;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::warning::{Warning, WarningType};
 
@@ -62,8 +63,13 @@ impl ClusterLifecycle {
         self.status().etcd_clusters.remove(0)
     }
 
+    /// Returns the point that a plan selects if it may not verify any.
     fn planned_point(&self) -> String {
-        let plan = self.plan(main_etcd_cluster().event(Mode::Plan)).unwrap();
+        let event = Event {
+            allow_unordered: Some(true),
+            ..main_etcd_cluster().event(Mode::Plan)
+        };
+        let plan = self.plan(event).unwrap();
         plan.slot.unwrap().time().strftime("%dT%R").to_string()
     }
 
