@@ -283,7 +283,7 @@ async fn slow_stack_trial_covers_notifications_export_and_email() {
 
 /// Every AWS action that a trial calls, with the first step that requires it, or `None` if it is
 /// optional.
-const TRIAL_ACTIONS: [(&str, Option<&str>); 16] = [
+const TRIAL_ACTIONS: [(&str, Option<&str>); 18] = [
     ("DescribeSnapshots", Some("rights to clean up")),
     ("DescribeVolumes", Some("rights to clean up")),
     ("DeleteSnapshot", Some("rights to clean up")),
@@ -301,6 +301,8 @@ const TRIAL_ACTIONS: [(&str, Option<&str>); 16] = [
     ("CreateSnapshot", Some("backup")),
     ("ListSnapshotBlocks", Some("verify")),
     ("GetSnapshotBlock", Some("verify")),
+    ("DescribeAutoScalingGroups", None),
+    ("DescribeVolumeStatus", None),
     ("DescribeInstances", None),
     ("DescribeLockedSnapshots", None),
 ];

@@ -281,7 +281,10 @@ fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Op
         observed, request, ..
     } = proposer;
     let health = observed.assess_members(points.name());
-    let is_needed = !request.wants_newest_data() || health.quorum() != QuorumState::Available;
+    // Members that are only stopped or unreachable come back with their data.
+    let has_lost_quorum =
+        health.quorum() != QuorumState::Available && health.member_loss().is_some();
+    let is_needed = !request.wants_newest_data() || health.needs_recovery() || has_lost_quorum;
     if !request.applies_to(points.name()) || !is_needed {
         return None;
     }

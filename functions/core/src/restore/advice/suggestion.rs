@@ -19,6 +19,7 @@ use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::AllowedRisk;
+use crate::restore::selection::latest::find_damaged_predecessor;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::selection::zones::ZoneGuesser;
 use crate::restore::situation::Situation;
@@ -153,7 +154,10 @@ fn is_merely_unverified(
         ..situation.wanted.clone()
     });
     let is_best = |entry: &DataEntry| std::ptr::eq(entry, best.entry);
+    let points = situation.points();
+    let point = points.iter().find(|it| Some(it.slot) == best.entry.point);
     !best.is_searching
+        && point.is_none_or(|point| find_damaged_predecessor(point, points).is_none())
         && selection.entry(catalog).is_some_and(is_best)
         && without_verification.is_some_and(|it| is_best(it.entry))
         && restores_as_recommended(best, refusals, situation, selection)

@@ -153,7 +153,7 @@ pub(super) fn earlier_damage_warning(
     if point.expected_members().len() > 1 && !request.allows(AllowedRisk::Unordered) {
         return None;
     }
-    let damaged = find_damaged_predecessor(point, points)?.readable();
+    let damaged = find_damaged_predecessor(point, points.newest_first)?.readable();
     let (etcd_cluster, slot) = (&points.etcd_cluster, point.slot);
     let time = slot.readable();
     let message = text![
@@ -164,8 +164,11 @@ pub(super) fn earlier_damage_warning(
     Some(etcd_cluster.warning(WarningType::NotExamined, message))
 }
 
-fn find_damaged_predecessor(point: &RecoveryPoint, points: &RecoveryPoints<'_>) -> Option<Slot> {
-    let all = points.newest_first;
-    let earlier = &all[all.partition_point(|other| other.slot >= point.slot)..];
+/// Returns the last verified point of this one's volumes, if that was unusable.
+pub(crate) fn find_damaged_predecessor(
+    point: &RecoveryPoint,
+    newest_first: &[RecoveryPoint],
+) -> Option<Slot> {
+    let earlier = &newest_first[newest_first.partition_point(|other| other.slot >= point.slot)..];
     LastVerdicts::among(earlier).unusable_at(point)
 }

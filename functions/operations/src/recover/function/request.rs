@@ -17,7 +17,7 @@ use crate::recover::retry_state::RetryState;
 
 /// A validated event for the `recover` function.
 pub enum RecoverFunctionRequest {
-    Plan(RecoverEventOptions),
+    Plan(Box<RecoverEventOptions>),
     Apply(Box<ConfirmedRecovery>),
     Step(Box<ConfirmedRecovery>, Box<ExecutionCheckpoint>),
     /// Report on the execution with this name.
@@ -71,7 +71,7 @@ impl RecoverFunctionRequest {
             .into_iter()
             .all(Option::is_none)
         {
-            return Ok(Self::Plan(args));
+            return Ok(Self::Plan(Box::new(args)));
         }
         let confirmed = Box::new(ConfirmedRecovery::from_event(event, args)?);
         match &event.step {

@@ -181,10 +181,9 @@ impl<'a> Operator<'a> {
         });
         let mut next = named.next().and_then(|(_, request)| request);
         if let Some(question) = reply.suggestion.as_ref().filter(|it| it.is_question())
-            && summary.recover.is_some()
-            && next.is_none()
+            && summary.sentences.contains("whether to keep the newer data")
         {
-            // This operator cannot use `recover`, and so gives up the survivors.
+            // This operator cannot use `recover`, and has declined any verification.
             next = question.requests().last().cloned();
         }
         if named.next().is_some() {

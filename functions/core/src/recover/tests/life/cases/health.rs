@@ -48,7 +48,12 @@ fn slow_point_without_voter_majority_requires_exact_time() {
         lifecycle.has_point("08:00:00"),
         "the point with the new voter should be kept"
     );
-    assert_eq!(lifecycle.planned_point(), "23T07:00");
+    let rollback = Event {
+        replace: Some(true),
+        ..main_etcd_cluster().event(Mode::Plan)
+    };
+    let unverified = lifecycle.plan(rollback).unwrap();
+    assert_eq!(unverified.refusals[0].kind, RefusalKind::NotRecommended);
     let by_default = lifecycle.expect_plan(&rollback_request()).etcd_clusters[0].recovery_point;
     assert_eq!(by_default, "2026-11-23T07:00Z".parse().ok());
 
