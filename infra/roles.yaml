@@ -263,7 +263,7 @@ Resources:
     Properties:
       Path: /etcd-volume-backup-plan/
       Description: Lets the function plan list snapshots, volumes, nodes, their status and zones, without changing them
-      ManagedPolicyArns: [!Ref EveryFunction]
+      ManagedPolicyArns: [!Ref EveryFunction, !Ref ReadNodeHealth]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
@@ -280,13 +280,10 @@ Resources:
               - Sid: DescribeResources
                 Effect: Allow
                 Action:
-                  - autoscaling:DescribeAutoScalingGroups
                   - ec2:DescribeAvailabilityZones
                   - ec2:DescribeInstances
-                  - ec2:DescribeInstanceStatus
                   - ec2:DescribeSnapshots
                   - ec2:DescribeVolumes
-                  - ec2:DescribeVolumeStatus
                   - ec2:GetEbsDefaultKmsKeyId
                   - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
@@ -343,7 +340,7 @@ Resources:
     Properties:
       Path: /etcd-volume-backup/
       Description: Lets the function restore create volumes from snapshots, and change the tags of kops clusters' volumes
-      ManagedPolicyArns: [!Ref EveryFunction, !If [SendsEvents, !Ref Announcing, !Ref AWS::NoValue]]
+      ManagedPolicyArns: [!Ref EveryFunction, !Ref ReadNodeHealth, !If [SendsEvents, !Ref Announcing, !Ref AWS::NoValue]]
       PermissionsBoundary: !If [HasBoundary, !Ref PermissionsBoundaryArn, !Ref AWS::NoValue]
       AssumeRolePolicyDocument:
         Version: "2012-10-17"
@@ -360,13 +357,10 @@ Resources:
               - Sid: DescribeResources
                 Effect: Allow
                 Action:
-                  - autoscaling:DescribeAutoScalingGroups
                   - ec2:DescribeAvailabilityZones
                   - ec2:DescribeInstances
-                  - ec2:DescribeInstanceStatus
                   - ec2:DescribeSnapshots
                   - ec2:DescribeVolumes
-                  - ec2:DescribeVolumeStatus
                   - ec2:GetEbsDefaultKmsKeyId
                   - ec2:GetEbsEncryptionByDefault
                 Resource: "*"
@@ -812,6 +806,20 @@ Resources:
             Effect: Allow
             Action: sqs:SendMessage
             Resource: !Ref FailuresArn
+
+  # A managed policy, because RestoreRole's inline policies have no room for it with many clusters.
+  ReadNodeHealth:
+    Type: AWS::IAM::ManagedPolicy
+    Properties:
+      Description: Lets a plan see stopped control-plane nodes and zone outages
+      PolicyDocument:
+        Version: "2012-10-17"
+        Statement:
+          # These actions support no resource-level permissions.
+          - Sid: DescribeNodeHealth
+            Effect: Allow
+            Action: [autoscaling:DescribeAutoScalingGroups, ec2:DescribeInstanceStatus, ec2:DescribeVolumeStatus]
+            Resource: "*"
 
   Announcing:
     Type: AWS::IAM::ManagedPolicy

@@ -46,7 +46,12 @@ async fn follow(plane: &ControlPlane<'_>, account: &LocalAccount, first: Value) 
             );
             return console.restore.invoke(next.event).await.unwrap();
         }
-        response = console.plan.invoke(next.event).await.unwrap();
+        let function = if next.function == "verify" {
+            &console.verify
+        } else {
+            &console.plan
+        };
+        response = function.invoke(next.event).await.unwrap();
     }
     panic!("the summaries do not end: {response:#}");
 }

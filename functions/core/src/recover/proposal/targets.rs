@@ -282,9 +282,7 @@ fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Op
     } = proposer;
     let health = observed.assess_members(points.name());
     // Members that are only stopped or unreachable come back with their data.
-    let has_lost_quorum =
-        health.quorum() != QuorumState::Available && health.member_loss().is_some();
-    let is_needed = !request.wants_newest_data() || health.needs_recovery() || has_lost_quorum;
+    let is_needed = !request.wants_newest_data() || health.needs_recovery();
     if !request.applies_to(points.name()) || !is_needed {
         return None;
     }

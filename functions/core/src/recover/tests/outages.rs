@@ -13,8 +13,7 @@ use crate::model::ec2::status_checks::VolumeFault;
 fn zone_outage_refuses_new_recovery() {
     for (request, lost, has_plan) in [
         (rollback_request(), &[][..], true),
-        (RecoveryRequest::default(), &["b"], true),
-        (RecoveryRequest::default(), &[], false),
+        (RecoveryRequest::default(), &["b"], false),
     ] {
         let mut sim = RecoverySimulation::with_three_members();
         sim.fail_zone("a");
