@@ -55,9 +55,9 @@ class RealEtcdTestCase(EmulatorTestCase):
     def restore_from_snapshot(self, point: str) -> Json:
         event = console_event("Restore this snapshot")
         [field] = event.keys() & {"snapshot", "snapshot_id"}
-        self.cluster.stop_nodes()
         member_plan = self.stack.send("plan", event | {field: min(self.cluster.points()[point])})
         self.assertEqual(named_event(member_plan["summary"]), ("plan", "plan"))
+        self.cluster.stop_nodes()
         return self.apply(self.stack.send("plan", member_plan["plan"]), point)
 
     def apply(self, plan: Json, point: str) -> Json:
