@@ -11,12 +11,13 @@ use super::session::CliSession;
 use super::settings::SettingOverrides;
 
 /// Sample values. Every flag that takes a value accepts at least one of them.
-const SAMPLE_VALUES: [&str; 5] = [
+const SAMPLE_VALUES: [&str; 6] = [
     "2026-11-23T02:00:00Z",
     "200",
     "true",
     "snap-0123456789abcdef0",
     "main",
+    "alias/etcd",
 ];
 
 /// Additional arguments that some flags require.
