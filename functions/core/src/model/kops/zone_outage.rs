@@ -37,6 +37,8 @@ impl<'a> ZoneOutage<'a> {
                 outages.push(Self { volume, node });
             }
         }
+        // EC2 lists volumes in no particular order, and a message names the first outage.
+        outages.sort_by_key(|it| (volume_etcd_cluster(it.volume), &it.volume.zone));
         outages
     }
 
