@@ -20,7 +20,8 @@ use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// The volume on which a member last had the wanted data.
 pub(crate) struct LastVolume<'a> {
-    /// The member's last snapshot with that data, or else its last of all. Its volume is this one, unless a restore followed.
+    /// The member's last snapshot with that data, or else its newest snapshot. Its volume is this
+    /// one, unless a restore followed.
     pub snapshot: &'a ManagedSnapshot,
     pub id: VolumeId,
 }
