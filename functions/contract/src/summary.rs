@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::diagnosis::{group_by_diagnosis, shared_headline};
-use crate::humanize::{count, etcd_clusters, format_utc};
+use crate::humanize::{agree, count, etcd_clusters, format_list, format_utc};
 use crate::nothing::NothingResult;
 use crate::recover::Recover;
 use crate::status::{EtcdClusterStatus, Need};
@@ -127,14 +127,17 @@ impl Summary {
         statuses: impl IntoIterator<Item = &'s EtcdClusterStatus>,
     ) -> Self {
         for status in statuses {
-            for point in &status.left_behind {
-                let (name, cluster) = (etcd_clusters([&status.etcd_cluster]), &status.cluster);
-                let point = format_utc(*point);
-                self = self.with_sentence(&format!(
-                    "An undo has left behind writes to {name} of {cluster}, which recovery \
-                     point {point} still has."
-                ));
+            if status.left_behind.is_empty() {
+                continue;
             }
+            let (name, cluster) = (etcd_clusters([&status.etcd_cluster]), &status.cluster);
+            let points = format_list(status.left_behind.iter().copied().map(format_utc));
+            let count = status.left_behind.len();
+            let (noun, has) = (agree(count, "point", "points"), agree(count, "has", "have"));
+            self = self.with_sentence(&format!(
+                "An undo has left behind writes to {name} of {cluster}, which recovery {noun} \
+                 {points} still {has}."
+            ));
         }
         self
     }

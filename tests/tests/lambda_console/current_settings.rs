@@ -184,23 +184,32 @@ async fn recovery_of_lost_volumes_gets_their_last_key_and_size() {
 
 #[tokio::test]
 async fn recovery_with_a_disabled_key_leads_to_the_snapshots_encryption() {
-    let account = LocalAws::account();
-    let (plane, at) = upgraded_plane(&account).await;
-    account.disable_key().await;
-    let shell = plane.cli();
+    for is_refused_at_once in [false, true] {
+        let account = LocalAws::account();
+        let (plane, at) = upgraded_plane(&account).await;
+        account.disable_key().await;
+        if is_refused_at_once {
+            let creation = account.fail_next("CreateVolume").body_contains("KmsKeyId");
+            creation
+                .always()
+                .with_error("InvalidKMSKey.InvalidState", 400)
+                .await;
+        }
+        let shell = plane.cli();
 
-    let failed = shell
-        .run(&format!(
-            "recover --replace --at {} --yes --json",
-            at.as_str().unwrap()
-        ))
-        .await;
-    assert!(!is_restored(&account, &plane, "main").await);
-    let commands = failed.stdout.split("etcd-backup ").skip(1);
-    let mut commands = commands.filter_map(|text| text.split(['`', '"', '\n']).next());
-    let command = commands.find(|it| it.contains("--kms-key snapshot"));
-    let command = command.unwrap_or_else(|| panic!("{failed:?}"));
-    shell.run(&format!("{command} --yes")).await;
+        let failed = shell
+            .run(&format!(
+                "recover --replace --at {} --yes --json",
+                at.as_str().unwrap()
+            ))
+            .await;
+        assert!(!is_restored(&account, &plane, "main").await);
+        let commands = failed.stdout.split("etcd-backup ").skip(1);
+        let mut commands = commands.filter_map(|text| text.split(['`', '"', '\n']).next());
+        let command = commands.find(|it| it.contains("--kms-key snapshot"));
+        let command = command.unwrap_or_else(|| panic!("{failed:?}"));
+        shell.run(&format!("{command} --yes")).await;
 
-    assert_restored(&account, 3, None, 40).await;
+        assert_restored(&account, 3, None, 40).await;
+    }
 }

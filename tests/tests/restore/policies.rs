@@ -1,6 +1,8 @@
 //! Tests restores under organization policies that require a custom tag in `CreateVolume`, reject
 //! one, or deny the call entirely.
 
+use scenarios::TestShell;
+
 use super::*;
 
 pub(super) const CUSTOM_TAG: &str = "CostCenter";
@@ -169,7 +171,7 @@ async fn retry_advice_distinguishes_permanent_from_transient_errors() {
             .invoke(main_event(json!({"replace": true})))
             .await
             .unwrap();
-        let expected = ["member a: EC2 would refuse to create its volume", code];
+        let expected = ["EC2 would refuse to create a volume for member a", code];
         assert_eq!(
             has_warning(&plan, "ApplyWouldFail", &expected),
             is_permanent,
@@ -228,7 +230,7 @@ async fn plan_warns_of_denied_untagging_while_nodes_run() {
 
     assert_eq!(refusal_types(&plan), ["VolumeAttached"]);
     let expected = format!(
-        "would not allow {} to be retired",
+        "would not allow {} (member a of main) to be retired",
         cluster.volume("main", "a")
     );
     assert!(
@@ -239,6 +241,19 @@ async fn plan_warns_of_denied_untagging_while_nodes_run() {
         ),
         "{plan:#}"
     );
+}
+
+#[tokio::test]
+async fn denied_dry_run_fails_a_script_that_checks_the_exit_code() {
+    let account = LocalAws::account();
+    tagged_cluster(&account).await;
+    let shell = TestShell::new(&account);
+    let plan = "plan --replace --exit-code";
+    assert_eq!(shell.run(plan).await.code, 0);
+
+    let creation = account.fail_next("CreateVolume").always();
+    creation.with_error("UnauthorizedOperation", 403).await;
+    assert_eq!(shell.run(plan).await.code, 1);
 }
 
 #[tokio::test]

@@ -31,8 +31,6 @@ pub struct Highlights {
     pub not_checked: Option<String>,
     /// Whether EC2 has confirmed in a dry run that no policy denies the restore.
     pub is_permitted: bool,
-    /// Whether a node that could be stopped still has a volume that the apply would not wait for.
-    pub has_running_node: bool,
 }
 
 /// A backup that is newer than the restored one.

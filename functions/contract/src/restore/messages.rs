@@ -9,6 +9,7 @@ use crate::advice::Request;
 use crate::advice::{Remedy, Text};
 use crate::error::{Refusal, RefusalKind};
 use crate::humanize::{etcd_clusters, members, time_with_age};
+use crate::warning::Warning;
 use crate::warning::WarningType;
 use crate::{field, text};
 
@@ -91,7 +92,7 @@ impl RestoreResult {
                 _ => PlanState::Refused,
             },
             NextAction::Decide(_) | NextAction::FixVolumes => PlanState::Refused,
-            NextAction::Steps(_) if self.is_denied() => PlanState::Denied,
+            NextAction::Steps(_) if is_denied(&self.warnings) => PlanState::Denied,
             NextAction::Steps(_) if self.refusals.is_empty() => PlanState::Ready,
             NextAction::Steps(_) => PlanState::NeedsStoppedNodes,
         }
@@ -159,17 +160,10 @@ impl RestoreResult {
         self.refusals.iter().any(|it| kinds.contains(&it.kind))
     }
 
-    /// Returns whether EC2 has denied one of the plan's calls in a dry run.
-    #[must_use]
-    pub fn is_denied(&self) -> bool {
-        let mut warnings = self.warnings.iter();
-        warnings.any(|warning| warning.kind == WarningType::ApplyWouldFail)
-    }
-
     /// Returns the request that the steps lead up to, if any.
     #[must_use]
     pub fn next_request(&self) -> Option<Remedy> {
-        if self.is_denied() {
+        if is_denied(&self.warnings) {
             Some(Remedy::AskRestore)
         } else if !self.refusals.is_empty() {
             Some(Remedy::plan_again())
@@ -416,4 +410,11 @@ pub fn foreign_snapshot_caution() -> Text {
         field!(restore.allow_foreign),
         " only if you trust the snapshots' creator"
     ]
+}
+
+/// Returns whether a plan's warnings say that EC2 has denied one of its calls in a dry run.
+#[must_use]
+pub fn is_denied(warnings: &[Warning]) -> bool {
+    let mut kinds = warnings.iter().map(|warning| warning.kind);
+    kinds.any(|kind| kind == WarningType::ApplyWouldFail)
 }

@@ -12,7 +12,7 @@ pub use event::{Event, Mode};
 pub use highlights::{EtcdState, Highlights, NewerData};
 pub use joint::{MAX_PARTS, too_many_parts};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
-pub use messages::{Headline, NextAction, PlanState, Tone, foreign_snapshot_caution};
+pub use messages::{Headline, NextAction, PlanState, Tone, foreign_snapshot_caution, is_denied};
 pub use resolved::ResolvedRequest;
 pub use result::{
     Acceptance, MemberReport, Outcome, RestoreResult, StepName, StepReport, StepState,

@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::{etcd_clusters, etcd_clusters_at_start, format_list};
 use etcd_backup_contract::restore::PlanState;
+use etcd_backup_contract::restore::is_denied;
 use etcd_backup_contract::restore::{
     Acceptance, Event, Headline, NextAction, Outcome, ResolvedRequest, RestoreResult, StepName,
     StepReport, StepState, Tone,
@@ -127,7 +128,8 @@ fn suggestion_style(result: &RestoreResult) -> ButtonStyle {
 
 fn steps_heading(result: &RestoreResult) -> &'static str {
     let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
-    let stops_nodes = follows_steps && result.outcome == Outcome::Planned && !result.is_denied();
+    let stops_nodes =
+        follows_steps && result.outcome == Outcome::Planned && !is_denied(&result.warnings);
     if stops_nodes && result.is_healthy_rollback() {
         "Unless this is a rehearsal, follow these steps in order. They take the API down"
     } else {
@@ -138,7 +140,9 @@ fn steps_heading(result: &RestoreResult) -> &'static str {
 /// Returns the style of the button to which the steps lead.
 fn steps_style(result: &RestoreResult) -> ButtonStyle {
     let follows_steps = matches!(result.next_action(), NextAction::Steps(_));
-    ButtonStyle::primary_if(follows_steps && !result.is_healthy_rollback() && !result.is_denied())
+    ButtonStyle::primary_if(
+        follows_steps && !result.is_healthy_rollback() && !is_denied(&result.warnings),
+    )
 }
 
 fn title(result: &RestoreResult) -> &'static str {

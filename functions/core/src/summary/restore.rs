@@ -172,7 +172,8 @@ fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
         sentences.extend(part.highlights.skipped.clone());
     }
     let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
-    sentences.extend(kept_by_event.map(quote));
+    let kept_by_event = merge_messages(kept_by_event.map(Text::first_step), |loss| loss);
+    sentences.extend(kept_by_event.iter().map(quote));
     sentences
 }
 
@@ -264,9 +265,7 @@ fn with_next_action(summary: Summary, result: &RestoreResult) -> Summary {
             "Stop no node yet, and fix the cause that `warnings` names. To check again, \
              send the event under `plan` to the `restore` function.",
         ),
-        NextAction::Steps(Some(Remedy::Apply))
-            if result.parts().any(|part| part.highlights.has_running_node) =>
-        {
+        NextAction::Steps(Some(Remedy::Apply)) if result.parts().any(|part| part.nodes_running) => {
             summary.with_sentence(
                 "First follow `next_steps` to stop the control-plane nodes that are still \
                  running. Only then send the event under `apply` to the `restore` function.",

@@ -187,7 +187,10 @@ impl LateUndo {
     /// Names the last point that was left behind, without a final period.
     pub(crate) fn finding(&self) -> Text {
         let last = self.left.last.readable();
-        text!["an undo has left behind more than a day of writes, which end at {last}"]
+        text![
+            "an undo has left behind more than a day of writes, which end at ",
+            Text::subject(last)
+        ]
     }
 
     fn message(&self, id: &EtcdClusterId) -> Text {

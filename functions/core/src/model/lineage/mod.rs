@@ -105,6 +105,9 @@ struct TracedPoint {
     strays: Vec<Member>,
     /// Whether a quorum of its snapshots may be intact.
     has_quorum: bool,
+    /// Whether etcd may have been running on it: a quorum has joined its line, and is not known to
+    /// be damaged.
+    may_have_run: bool,
     /// Whether a member had several volumes, so that no plan recommends the point.
     has_duplicates: bool,
     /// The most advanced member's position, if `verify` has read a quorum.
@@ -229,7 +232,7 @@ impl Lineage {
     /// time that etcd spent on other lines in between does not count.
     fn has_run_long(&self, line: LineId) -> bool {
         let mut points: Vec<_> = self.points.iter().collect();
-        points.retain(|(_, point)| point.has_quorum);
+        points.retain(|(_, point)| point.may_have_run);
         let mut running_time = SignedDuration::ZERO;
         for ((from, earlier), (to, later)) in points.iter().zip(points.iter().skip(1)) {
             if earlier.line == line && later.line == line {

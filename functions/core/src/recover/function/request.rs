@@ -23,8 +23,7 @@ pub struct RecoverEventOptions {
     pub cluster: Option<Cluster>,
     /// The request to build the proposal from.
     pub request: RecoveryRequest,
-    /// Whether to skip checking etcd-manager's backup stores.
-    pub skips_store_check: bool,
+
     /// The member replacement to run instead of a recovery.
     pub replacement: Option<ReplacementRequest>,
 }
@@ -72,6 +71,7 @@ impl RecoverEventOptions {
             again: event.again == Some(true),
             undo: event.undo == Some(true),
             lacks_store: !has_store && !skips_store_check,
+            skip_store_check: skips_store_check,
             dry_run: event.dry_run == Some(true),
             allow_launch_failures: event.allow_launch_failures == Some(true),
             is_check: false,
@@ -83,7 +83,6 @@ impl RecoverEventOptions {
             cluster,
             replacement: parse_replacement(event, &request)?,
             request,
-            skips_store_check,
         })
     }
 
@@ -96,7 +95,7 @@ impl RecoverEventOptions {
                 .replacement
                 .as_ref()
                 .map(|replacement| replacement.member.to_string()),
-            skip_store_check: self.skips_store_check,
+
             ..self.request.to_command(cluster)
         }
     }

@@ -41,6 +41,8 @@ pub struct RecoveryRequest {
     pub undo: bool,
     /// Whether the backup stores must be checked but their location is not configured.
     pub lacks_store: bool,
+    /// Whether the operator has declined that check.
+    pub skip_store_check: bool,
     /// Whether to only plan, without creating temporary snapshots or starting the recovery.
     pub dry_run: bool,
     /// Whether working nodes are stopped although a group is failing to launch new ones.
@@ -78,6 +80,7 @@ impl RecoveryRequest {
             again: self.again,
             undo: self.undo,
             allow_launch_failures: self.allow_launch_failures,
+            skip_store_check: self.skip_store_check,
             ..commands::recover(cluster)
         }
     }

@@ -7,11 +7,11 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Event, Highlights};
 use etcd_backup_contract::warning::Warning;
 
+use super::data_refusal::data_refusal;
 use super::joint_offer::{Joining, describe_offers};
 use super::offer::{Offer, Suggestion};
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
-use super::suggestion::data_refusal;
 use super::suggestion::{suggest, suggest_without_plan};
 use super::{diagnosis, other_history, skipped, split_zones};
 use crate::model::volume_plan::member_plan::MemberRestorePlans;
@@ -85,7 +85,7 @@ impl PlanAdvice {
             .then(|| CutoverFacts::new(situation, selection, plans, stages, &others));
         let mut highlights = diagnosis::describe(situation, selection);
         highlights.split_zones = split_zones::gist(situation, &plans.restored);
-        highlights.has_running_node = cutover.as_ref().is_some_and(|it| !it.detaching.is_empty());
+
         if situation.diagnosis.is_some() {
             highlights.others = others.describe(highlights.state);
             // Joining only once the nodes have stopped cannot loop with "plan only this one".

@@ -1,6 +1,7 @@
 //! Tells the operator how a plan's data compares with the other data that exists.
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Text, join};
+
 use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
 use etcd_backup_contract::restore::NewerData;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -255,7 +256,12 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
 fn describe_lost_restore(situation: &Situation<'_>) -> Option<Text> {
     let (own, volumes) = (&situation.evidence.own, &situation.observed.volumes);
     let id = &own.health.etcd_cluster;
-    if situation.catalog().live_data == LiveData::Continues {
+    // Old volumes that have returned may be older than every point.
+    let has_known_data = own.health.member_list.volumes.iter().any(|(_, volume)| {
+        let mut backups = own.points.iter().flat_map(|point| &point.snapshots);
+        volume.snapshot.is_some() || backups.any(|backup| backup.volume.id == volume.id)
+    });
+    if situation.catalog().live_data == LiveData::Continues && has_known_data {
         return None;
     }
     let best = *situation.catalog().best_of_today(None).first()?;
@@ -274,16 +280,17 @@ fn describe_lost_restore(situation: &Situation<'_>) -> Option<Text> {
         let mut known = known.chain(records.flat_map(RecoveryRecord::new_volumes));
         known.all(|id| id.as_str() != new)
     };
-    let retired_at = volumes
+    let retired: Vec<&Volume> = volumes
         .iter()
         .filter(|old| old.replacement().is_some_and(is_unknown) && !old.is_retired_for_blank())
         .filter(|old| was_retired_from(old, id))
-        .filter_map(Volume::retired_at)
-        .find(|retired_at| retired_at.time() >= best.time)?
-        .readable();
+        .filter(|old| old.retired_at().is_some_and(|at| at.time() >= best.time))
+        .collect();
+    let retired_at = retired.first()?.retired_at()?.readable();
+    let old = join(retired.iter().map(|old| &old.id));
     Some(text![
-        "The volumes of the restore at {retired_at} were lost before any backup. If it discarded \
-         data on purpose, select its point"
+        "The volumes that replaced {old} at {retired_at} were lost before any backup. If that \
+         restore discarded data on purpose, select its point"
     ])
 }
 

@@ -95,74 +95,6 @@ fn ask_about_loss(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -
     situation.advisor().ask_about_loss(own, selected)
 }
 
-/// Returns why the plan gets no `apply`, given its suggestion. An operator who has named the data
-/// has chosen it, but not that a volume's newer data may go.
-pub(super) fn data_refusal(
-    suggestion: &Suggestion,
-    situation: &Situation<'_>,
-    selection: &RestoreSelection<'_>,
-    refusals: &[Refusal],
-) -> Option<Refusal> {
-    situation.diagnosis.as_ref()?;
-    let is_open = situation.is_open();
-    let is_claimed = is_refused(refusals, RefusalKind::MemberClaimed);
-    let has_question = match suggestion {
-        Suggestion::Question(_) => is_open,
-        Suggestion::Plan(offer) => offer.loss.is_some() && (is_open || is_claimed),
-        Suggestion::NoRestore(_) | Suggestion::Other(_) => false,
-    };
-    if has_question {
-        let message = "the data to restore has not been chosen";
-        return Some(Refusal::new(RefusalKind::ChoiceRequired, message));
-    }
-    if !is_open {
-        return None;
-    }
-    let message = if matches!(suggestion, Suggestion::NoRestore(_)) && !situation.request.replace {
-        text!["etcd can keep its data without a restore"]
-    } else if use_copies(situation).is_some() {
-        text!["another region's data is recommended"]
-    } else if is_discarded(situation, selection) {
-        text![
-            "this data was discarded. To restore it anyway, ",
-            Remedy::send(situation.resolved.plan())
-        ]
-    } else if better_data(refusals, situation, selection)
-        .is_some_and(|best| !is_merely_unverified(&best, situation, selection, refusals))
-    {
-        text![
-            "this data is not recommended as it is. To restore it anyway, put its time in ",
-            field!(restore.recovery_point)
-        ]
-    } else {
-        return None;
-    };
-    Some(Refusal::new(RefusalKind::NotRecommended, message))
-}
-
-/// Returns whether the plan has the recommended data, which would also be chosen without verifying
-/// anything.
-fn is_merely_unverified(
-    best: &Recommendation<'_>,
-    situation: &Situation<'_>,
-    selection: &RestoreSelection<'_>,
-    refusals: &[Refusal],
-) -> bool {
-    let catalog = situation.catalog();
-    let without_verification = catalog.recommend(&DataRequest {
-        declines_verification: true,
-        ..situation.wanted.clone()
-    });
-    let is_best = |entry: &DataEntry| std::ptr::eq(entry, best.entry);
-    let points = situation.points();
-    let point = points.iter().find(|it| Some(it.slot) == best.entry.point);
-    !best.is_searching
-        && point.is_none_or(|point| find_damaged_predecessor(point, points).is_none())
-        && selection.entry(catalog).is_some_and(is_best)
-        && without_verification.is_some_and(|it| is_best(it.entry))
-        && restores_as_recommended(best, refusals, situation, selection)
-}
-
 /// Returns the same advice for a request that selects no snapshots.
 pub(super) fn suggest_without_plan(
     situation: &Situation<'_>,
@@ -187,7 +119,7 @@ pub(super) fn suggest_without_plan(
 
 /// Offers the scheduled copies if they are recommended, and the request selects neither them nor
 /// any snapshot by its ID.
-fn use_copies(situation: &Situation<'_>) -> Option<Suggestion> {
+pub(super) fn use_copies(situation: &Situation<'_>) -> Option<Suggestion> {
     let request = situation.request;
     let copies = situation.history().copies()?;
     let is_open = situation.copies.is_none()
@@ -202,7 +134,7 @@ fn use_copies(situation: &Situation<'_>) -> Option<Suggestion> {
 }
 
 /// Returns whether `latest` has selected data that this cluster's operator has discarded.
-fn is_discarded(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> bool {
+pub(super) fn is_discarded(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> bool {
     let (catalog, wanted) = (situation.catalog(), &situation.wanted);
     let is_discarded = |slot| catalog.is_discarded(slot, wanted.as_of());
     situation.diagnosis.is_some()
@@ -210,7 +142,7 @@ fn is_discarded(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> 
         && selection.slot.is_some_and(is_discarded)
 }
 
-fn is_refused(refusals: &[Refusal], kind: RefusalKind) -> bool {
+pub(super) fn is_refused(refusals: &[Refusal], kind: RefusalKind) -> bool {
     refusals.iter().any(|refusal| refusal.kind == kind)
 }
 
@@ -296,7 +228,7 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
 ///
 /// For example, the plan is for 11:00, which holds a new etcd. This returns 10:00, first to verify
 /// it, and then to plan it. For the plan of 10:00, it returns `None`.
-fn better_data<'a>(
+pub(super) fn better_data<'a>(
     refusals: &[Refusal],
     situation: &'a Situation<'_>,
     selection: &RestoreSelection<'_>,
@@ -346,7 +278,7 @@ fn is_operators_choice(
 }
 
 /// Returns whether a plan of the recommended entry also has the members and options that it needs.
-fn restores_as_recommended(
+pub(super) fn restores_as_recommended(
     best: &Recommendation<'_>,
     refusals: &[Refusal],
     situation: &Situation<'_>,

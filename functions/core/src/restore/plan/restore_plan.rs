@@ -112,11 +112,6 @@ impl RestorePlan {
         ])
     }
 
-    pub(crate) fn is_denied(&self) -> bool {
-        let mut warnings = self.warnings.iter();
-        warnings.any(|warning| warning.kind == WarningType::ApplyWouldFail)
-    }
-
     /// Withholds the `apply` event, unless another refusal already does. A question replaces the
     /// refusals that would answer it in passing.
     pub(super) fn refuse_data(&mut self, refusal: Refusal) {

@@ -1,6 +1,7 @@
 //! Selects the operator's steps that a response shows for one or several etcd clusters.
 
 use etcd_backup_contract::advice::{Step, Steps, Text};
+use etcd_backup_contract::restore::is_denied;
 use etcd_backup_contract::text;
 
 use crate::model::volume_plan::member_plan::NewVolumeIds;
@@ -22,7 +23,7 @@ pub(super) fn steps_for_plan(plans: &[&RestorePlan]) -> Steps {
     if !plans.iter().all(|plan| plan.can_apply_once_detached()) {
         return repair.iter().map(Step::new).collect();
     }
-    if plans.iter().any(|plan| plan.is_denied()) {
+    if plans.iter().any(|plan| is_denied(&plan.warnings)) {
         return Steps::from_iter([denied_step()]);
     }
     let mut steps = Vec::new();

@@ -46,6 +46,8 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     result.suggestion.clone_from(&plan.advice.suggestion);
     if plan.refusals.is_empty() {
         result.apply = Some(event_to_apply(plan).clone());
+        let cutover = plan.advice.cutover.as_ref();
+        result.nodes_running = cutover.is_some_and(|it| !it.detaching.is_empty());
     }
     if plan.cut_over {
         result.acceptance = Some(plan.forecast.clone());
@@ -102,9 +104,13 @@ pub fn report_applied(plan: &RestorePlan, progress: &ApplyProgress) -> RestoreRe
         result.then.clone_from(&plan.next_stage);
     }
     result.next_steps = steps_after_apply(&[(plan, &progress.created)], result.then.is_some());
-    result
-        .warnings
-        .extend(acceptance_warning(&plan.etcd_cluster, progress));
+    if let Some(warning) = acceptance_warning(&plan.etcd_cluster, progress) {
+        // The plan's forecast has placeholders for the new volumes.
+        result
+            .warnings
+            .retain(|forecast| forecast.kind != warning.kind);
+        result.warnings.push(warning);
+    }
     result
 }
 
@@ -298,6 +304,7 @@ fn empty_result(etcd_cluster: &EtcdClusterId, outcome: Outcome) -> RestoreResult
         highlights: Highlights::default(),
         suggestion: None,
         discouraged: false,
+        nodes_running: false,
         next_steps: Steps::default(),
         warnings: Vec::new(),
         apply: None,

@@ -34,7 +34,7 @@ impl RecoverService {
             },
             concurrency: config.restore.shared.concurrency,
             is_in_stack: true,
-            stores: if args.skips_store_check {
+            stores: if args.request.skip_store_check {
                 None
             } else {
                 config.store.clone()

@@ -1,6 +1,8 @@
 //! Uses dry runs (`DryRun`) to warn about each of a plan's calls that EC2 would reject. Changes
 //! nothing.
 
+use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::MemberRef;
 use etcd_backup_core::model::ec2::volume::Volume;
@@ -96,7 +98,12 @@ impl DryRunner<'_> {
                 ));
             }
         }
-        let message = format!("member {member}: EC2 would refuse to create its volume: {refusal}");
+        let name = &member_ref.etcd_cluster.name;
+        let message = text![
+            "EC2 would refuse to create a volume for ",
+            Text::subject(format!("member {member} of {name}")),
+            ": {refusal}"
+        ];
         Ok(Some(
             member_ref.warning(WarningType::ApplyWouldFail, message),
         ))
@@ -116,11 +123,12 @@ impl DryRunner<'_> {
         let Some(refusal) = refusal else {
             return Ok(None);
         };
-        let message = format!(
-            "member {}: EC2 would not allow {volume} to be retired, so the apply would stop \
-             there: {refusal}",
-            member_ref.member
-        );
+        let (member, name) = (&member_ref.member, &member_ref.etcd_cluster.name);
+        let message = text![
+            "EC2 would not allow ",
+            Text::subject(format!("{volume} (member {member} of {name})")),
+            " to be retired, so the apply would stop there: {refusal}"
+        ];
         Ok(Some(
             member_ref.warning(WarningType::ApplyWouldFail, message),
         ))

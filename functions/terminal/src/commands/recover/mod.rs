@@ -207,6 +207,7 @@ impl RecoverCommand {
             is_check: false,
             allow_launch_failures: self.allow_launch_failures,
             lacks_store: setup.stores.is_none() && !self.skip_store_check,
+            skip_store_check: self.skip_store_check,
         };
 
         let recovery = RecoveryRunner::new(session.sdk().await?, setup, &session.spinner).await;

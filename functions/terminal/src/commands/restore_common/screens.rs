@@ -1,6 +1,7 @@
 //! Renders a valid plan, or a finished apply or undo.
 
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::restore::is_denied;
 use etcd_backup_contract::restore::{NextAction, Outcome, Response, RestoreResult};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::WarningType;
@@ -42,13 +43,14 @@ pub(crate) fn render_response(
     Ok(CliOutput::Result {
         screen,
         json,
-        has_problem: (has_refusals || result.is_denied()) && if_refused == RefusalExitPolicy::Fail,
+        has_problem: (has_refusals || is_denied(&result.warnings))
+            && if_refused == RefusalExitPolicy::Fail,
     })
 }
 
 fn render_result(result: &RestoreResult, verbose: bool) -> Screen {
     let mut screen = render_overview(result);
-    if result.apply.is_some() && result.parts().any(|part| part.highlights.has_running_node) {
+    if result.apply.is_some() && result.parts().any(|part| part.nodes_running) {
         screen.paragraph(
             "First follow the steps to stop the control-plane nodes that are still running",
         );

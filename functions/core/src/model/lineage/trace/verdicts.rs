@@ -123,12 +123,16 @@ impl<'a> Tracer<'a> {
             self.lineage.current_line(),
             quorum(point.expected_members().len()),
         );
+        let undamaged = members
+            .iter()
+            .filter(|it| !self.damaged.contains(&it.snapshot.volume.id));
         let mut traced = TracedPoint {
             line,
             started: point.started(),
             link: Continuity::Continues,
             strays: Vec::new(),
             has_quorum: members.len() >= needed,
+            may_have_run: judgment != Judgment::Unlinked && undamaged.count() >= needed,
             has_duplicates: !point.ambiguous_members().is_empty(),
             position: None,
             needs_verdict: members

@@ -30,10 +30,19 @@ impl History {
         let warns = |it: &Conversation| it.summaries.contains("were lost before any backup");
         Violation {
             kind,
-            details: conversation.transcript.join("\n"),
+            details: self.transcript_with_answers(conversation),
             is_warned: warns(conversation) || self.answers(conversation).iter().any(warns),
             ..Violation::default()
         }
+    }
+
+    fn transcript_with_answers(&self, conversation: &Conversation) -> String {
+        let mut lines = conversation.transcript.clone();
+        for answer in self.answers(conversation) {
+            lines.push("  One answer:".to_owned());
+            lines.extend(answer.transcript);
+        }
+        lines.join("\n")
     }
 
     pub(super) fn check_guarantees(&mut self) -> Vec<Violation> {
@@ -356,7 +365,9 @@ impl History {
             if is_lost && !self.ledger.kept.is_loss_reported {
                 kinds.push(Fault::NoAlarm);
             }
-            let may_report = is_lost || self.has_replaced_new_etcd(&point);
+            let may_report = self.lacks_backed_up_writes(&self.log(Some(point.last_write)))
+                || is_lost
+                || self.has_replaced_new_etcd(&point);
             if !may_report && has_alarm {
                 kinds.push(Fault::FalseAlarm);
             }
@@ -384,6 +395,7 @@ impl History {
             && !self.is_move_unseen()
             && self.is_running()
             && !is_live_data_lost
+            && !self.lacks_backed_up_writes(&self.live_data())
             && status.need == Need::Compare
         {
             kinds.push(Fault::FalseStatus);

@@ -22,6 +22,7 @@ mod recorded_cases;
 mod regions;
 mod repairs;
 mod replay;
+
 mod standby;
 mod standby_cases;
 mod steps;

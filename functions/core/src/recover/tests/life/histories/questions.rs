@@ -10,6 +10,7 @@ use super::ledger::Writes;
 use super::operator::Conversation;
 use super::storage::UsablePoint;
 use super::violation::Fault;
+use crate::recover::tests::life::etcds::blank_disk;
 
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
@@ -37,7 +38,12 @@ impl History {
     /// Returns whether an etcd without the wanted data has run for more than a day.
     fn has_long_unaccepted_etcd(&self) -> bool {
         let is_unwanted = |it: &UsablePoint| !self.ledger.kept.wanted.contains(&it.last_write);
-        [self.usable_points(), self.usable_copies()]
+        // etcd also ran in the points that a member's blank duplicate makes unusable.
+        let contents = &self.life.sim.snapshot_contents;
+        let with_data = self
+            .own_snapshots()
+            .filter(|it| contents[&it.id] != blank_disk());
+        [self.usable_among(with_data), self.usable_copies()]
             .iter()
             .any(|points| !self.after_long_runs(points, is_unwanted).is_empty())
     }

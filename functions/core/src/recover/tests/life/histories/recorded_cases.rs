@@ -231,3 +231,36 @@ fn second_new_etcd_after_a_failover_counts_as_accepted_after_30_days() {
     let second = [Wipe(Ids::New), BackUp(Pending), Wait(36)];
     with_standby(1, &[first, second].concat()).assert_holds();
 }
+
+#[test]
+fn plan_names_a_retired_volume_whose_replacement_is_gone() {
+    let accepted = [LoseTags, Step::RunNewEtcd, Wait(36)];
+    let reverted = [Restore(Way::Cluster), Step::PutTagsBack];
+    without_standby(1, &[&accepted[..], &reverted].concat()).assert_holds();
+}
+
+#[test]
+fn two_late_undos_share_their_sentences() {
+    let first = [Restore(Way::Rollback), Step::RunNewEtcd, Step::Undo];
+    let second = [Restore(Way::OldestSnapshot), Wait(2), ReturnRetiredVolumes];
+    without_standby(1, &[first, second].concat()).assert_holds();
+}
+
+// Only the time in which a new etcd can have run opens a question.
+
+#[test]
+fn new_etcd_runs_on_beside_a_duplicate() {
+    let steps = [Wipe(Ids::New), BackUp(Unverified), ToggleDuplicate, Wait(2)];
+    without_standby(3, &steps).assert_holds();
+}
+
+#[test]
+fn damaged_or_blank_volumes_do_not_extend_a_new_etcds_run() {
+    let replaced = [RestoreFromStore, BACK_UP];
+    let damaged = [Corrupt(Members::AAndC), Wait(2), ToggleDuplicate, BACK_UP];
+    without_standby(3, &[&replaced[..], &damaged].concat()).assert_holds();
+
+    let start_empty = StartOnBlankVolumes(Ids::New);
+    let blank = [Lose(Members::All), Wait(2), start_empty, BackUp(Pending)];
+    without_standby(1, &[&replaced[..], &blank].concat()).assert_holds();
+}

@@ -154,7 +154,10 @@ impl History {
         [self.usable_copies(), self.usable_points()].concat()
     }
 
-    fn usable_among<'s>(&self, snapshots: impl Iterator<Item = &'s Snapshot>) -> Vec<UsablePoint> {
+    pub(super) fn usable_among<'s>(
+        &self,
+        snapshots: impl Iterator<Item = &'s Snapshot>,
+    ) -> Vec<UsablePoint> {
         let mut by_slot: BTreeMap<Timestamp, Vec<&Snapshot>> = BTreeMap::new();
         for snapshot in snapshots {
             if let Some(slot) = slot(snapshot) {
@@ -220,6 +223,12 @@ impl History {
     pub(super) fn best_verified_write(&self) -> Option<WriteId> {
         let best = self.last_verified_wanted()?;
         (!self.has_overtaken_old_revision()).then_some(best.last_write)
+    }
+
+    /// Returns whether `data` lacks a wanted write that any point has held, even a pruned one.
+    pub(super) fn lacks_backed_up_writes(&self, data: &Writes) -> bool {
+        let mut writes = self.leftovers.taken.values().map(|point| &point.last_write);
+        writes.any(|write| self.ledger.kept.wanted.contains(write) && !data.contains(write))
     }
 
     /// Returns whether `data` lacks a wanted write that a verified point holds.
