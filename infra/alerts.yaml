@@ -538,7 +538,7 @@ Resources:
       AlarmDescription: !Sub >-
         etcd-manager's latest S3 backup of an etcd cluster is older than ${StoreBackupMaxAgeMinutes} minutes, or its
         backups could not be checked for two hours. Dashboard: ${Dashboard} To find the etcd cluster, run the
-        ${Prefix}-export function with an empty event. Then check in etcd-manager's log, on a control-plane node, that
+        ${Prefix}-export function with an empty event. Then check in /var/log/etcd*.log, on a control-plane node, that
         it has a leader and can write to the bucket. EBS snapshots have a separate alarm, recovery-point-too-old. If you
         deleted the cluster, confirm that with the backup function's accept_deletion field. In a new stack, this alarm
         fires until export has run.
@@ -571,7 +571,7 @@ Resources:
         backup and the reason. To check the current latest backup, run that function with mode set to restore and the
         backup's name. This only creates a plan and writes nothing. If that backup is also unusable, take a recovery
         point: run the ${Prefix}-backup function with an empty event. Then check on the dashboard that it passes
-        verification, and read etcd-manager's log.
+        verification, and read /var/log/etcd*.log on a node.
       Namespace: EtcdVolumeBackup
       MetricName: StoreBackupsUnsound
       Statistic: Maximum

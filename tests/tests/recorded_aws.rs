@@ -168,6 +168,36 @@ async fn survivor_rebuild_waits_for_slow_snapshots() {
     assert_eq!(result["etcd_clusters"][0]["continued_from"], json!(["c"]));
 }
 
+/// Each refused call starts the volume's 15 seconds again, so frequent retries would never succeed.
+#[tokio::test]
+async fn snapshots_that_follow_a_backup_at_once_wait_out_the_interval() {
+    let account = LocalAws::account();
+    let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
+    account.use_recorded_delays().await;
+    let survivor = plane.kops.volume("main", "c");
+    let attempts = async || {
+        let mut calls = account.calls("CreateSnapshot").await;
+        calls.retain(|call| {
+            call.param("VolumeId") == Some(survivor) && call.param("DryRun").is_none()
+        });
+        calls.len()
+    };
+    shell.run_json("backup").await;
+    clock::sleep(Duration::from_secs(2)).await;
+    account.clear_calls().await;
+
+    shell.run_json("backup").await;
+    assert_eq!(attempts().await, 2);
+
+    plane.destroy_volumes("main", &["a", "b"]).await;
+    let result = assert_recover_succeeds(&shell, "", "recovered").await;
+    assert_eq!(result["etcd_clusters"][0]["continued_from"], json!(["c"]));
+    assert!(
+        !result["warnings"].to_string().contains("NotExamined"),
+        "{result:#}"
+    );
+}
+
 #[tokio::test]
 async fn snapshot_id_that_ec2_calls_malformed_is_reported_as_missing() {
     let account = LocalAws::account();

@@ -37,7 +37,7 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    basename cp crictl curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server mount
+    basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server mount
     nsenter openssl pgrep pip ps python3 resize2fs rustup sha256sum sleep snapshot_ids tail tar terraform xxd
     """.split()
 )

@@ -17,6 +17,7 @@ ETCDS = {
     4001: "/opt/etcd-v3.6.12/usr/local/bin/etcd",
     4002: "/opt/etcd-v3.5.31/etcd",
     4003: "/opt/etcd-v3.4.13-linux-amd64/etcd",
+    4004: "/opt/etcd-v3.6.12/etcd",
 }
 
 # Which certificates etcd accepts on a port, without their endings. etcd-manager's container has the master's files under
@@ -25,26 +26,18 @@ ETCDS = {
 CERTIFICATES = {
     (4001, "/rootfs/srv/kubernetes/kube-apiserver", "etcd-client"),
     (4002, "/rootfs/srv/kubernetes/kube-apiserver", "etcd-client"),
+    (4004, "/rootfs/srv/kubernetes/kube-apiserver", "etcd-client"),
     (4003, "/rootfs/etc/kubernetes/pki/cilium", "etcd-client-cilium"),
     (4001, "/rootfs/etc/kubernetes/pki/kube-apiserver", "etcd-client"),
 }
 
-# The real ps and pgrep look for processes, but find only those of this test. The other programs are only recorded. kops
-# names the pods (buildPod in model.go), and cri-tools has these options (cmd/crictl/sandbox.go and container.go).
+# The real ps and pgrep look for processes, but find only those of this test. The other programs are only recorded.
 SHELL = r"""
 ps() { command ps "$@" | grep "ETCD_NAME=of-$TEST"; }
 pgrep() { command pgrep --parent "$TEST" "$@"; }
 nsenter() { echo "nsenter $*"; }
 resize2fs() { echo "resize2fs $*"; }
 findmnt() { [ "$*" = "-no SOURCE /mnt/master-$VOLUME" ] && echo /dev/nvme1n1; }
-crictl() {
-    case "$*" in
-    "pods -q --name etcd-manager-main --state ready") echo "${POD-pod-of-main}" ;;
-    "ps -q --pod pod-of-main") echo container-of-main ;;
-    "ps -q --pod ") printf '%s\n' container-of-main container-of-another ;;
-    *) echo "crictl $*" ;;
-    esac
-}
 """
 
 
@@ -114,12 +107,6 @@ class Masters(unittest.TestCase):
         [block] = [each for each in blocks("docs/repairs.md") if "resize2fs" in each]
         [volume] = re.findall("vol-[0-9a-f]+", block)
         self.assertEqual(self.calls(f"VOLUME={volume}\n{block}"), ["resize2fs /dev/nvme1n1"])
-
-    def test_only_the_container_of_main_is_restarted(self) -> None:
-        [block] = [each for each in blocks("docs/reference/export.md") if "crictl stop" in each]
-        self.assertEqual(self.calls(block), ["crictl stop container-of-main"])
-        # If there is no such pod, crictl lists all containers. Together they are no container's id, so none is stopped.
-        self.assertEqual(self.calls(f"POD=\n{block}"), ["crictl stop container-of-main", "container-of-another"])
 
 
 if __name__ == "__main__":

@@ -39,6 +39,8 @@ def denial(action: str) -> str:
 
 def check_snapshot_rate(volume: Any) -> None:
     if clock.now() < getattr(volume, "next_snapshot_at", 0.0):
+        # A refused call may count too (aws-ebs-csi-driver#1659, unconfirmed).
+        volume.next_snapshot_at = clock.now() + SECONDS_BETWEEN_SNAPSHOTS
         message = "The maximum per volume CreateSnapshot request rate has been exceeded."
         raise EC2ClientError("SnapshotCreationPerVolumeRateExceeded", message)
 

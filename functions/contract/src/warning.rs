@@ -171,7 +171,7 @@ explained! {
          the survivors automatically",
     /// One of etcd-manager's own backups is missing, incomplete, damaged or unusually small.
     StoreBackupUnsound = "StoreBackupUnsound" =>
-        "Check etcd-manager's log. Rely on recovery points meanwhile",
+        "Check `/var/log/etcd*.log` on a node. Rely on recovery points meanwhile",
     /// etcd-manager will discard etcd's data: its store has a pending restore command, or has a
     /// cluster spec but lacks `control/etcd-cluster-created`.
     StoreEndangersData = "StoreEndangersData" =>

@@ -1,4 +1,5 @@
-//! `--fresh`: creates a recovery point for one etcd cluster, and waits until it is readable.
+//! Creates a recovery point for one etcd cluster, or finds a pending one, and waits until it is
+//! readable.
 
 use std::time::Duration;
 
@@ -6,6 +7,7 @@ use etcd_backup_contract::backup::{Action, BackupResult, Event, MemberReport, Re
 use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::point::fresh;
 use etcd_backup_operations::aws::ebs::EbsClient;
@@ -35,12 +37,7 @@ impl CliSession {
         cluster: &str,
         etcd_cluster: &str,
     ) -> Result<Timestamp, OperationError> {
-        let sdk = self.sdk().await?;
-        let backup = BackupService::new(self.load_config("backup", PruneOverride::Off).await?, sdk);
-        let clusters = &backup.config.shared.clusters;
-        let scope = clusters
-            .narrow(Some(cluster), Some(etcd_cluster))
-            .map_err(OperationError::invalid)?;
+        let (backup, scope) = self.backup_service(cluster, etcd_cluster).await?;
         let event = Event {
             cluster: Some(cluster.to_owned()),
             etcd_cluster: Some(etcd_cluster.to_owned()),
@@ -67,9 +64,39 @@ impl CliSession {
                 .filter_map(|member| SnapshotId::parse(member.snapshot.as_deref()?).ok())
                 .collect(),
         };
-        let ebs = EbsClient::new(sdk);
+        let ebs = EbsClient::new(self.sdk().await?);
         Box::pin(backup.wait_until_readable(&point, &ebs, &self.spinner)).await?;
         Ok(result.slot)
+    }
+
+    /// Waits until the newest recovery point is readable. Returns `false` if it is not pending.
+    pub(super) async fn await_pending_point(
+        &self,
+        cluster: &str,
+        etcd_cluster: &str,
+    ) -> Result<bool, OperationError> {
+        let (backup, scope) = self.backup_service(cluster, etcd_cluster).await?;
+        let Some(point) = backup.pending_point(scope).await? else {
+            return Ok(false);
+        };
+        let time = time_string(point.slot.time(), time::now());
+        self.spinner
+            .note(&format!("Waiting for the recovery point of {time}."));
+        let ebs = EbsClient::new(self.sdk().await?);
+        Box::pin(backup.wait_until_readable(&point, &ebs, &self.spinner)).await?;
+        Ok(true)
+    }
+
+    async fn backup_service(
+        &self,
+        cluster: &str,
+        etcd_cluster: &str,
+    ) -> Result<(BackupService, Scope), OperationError> {
+        let sdk = self.sdk().await?;
+        let backup = BackupService::new(self.load_config("backup", PruneOverride::Off).await?, sdk);
+        let clusters = &backup.config.shared.clusters;
+        let scope = clusters.narrow(Some(cluster), Some(etcd_cluster));
+        Ok((backup, scope.map_err(OperationError::invalid)?))
     }
 
     /// Runs a backup in an unused slot. Succeeds if at least one member gets a snapshot.

@@ -1,14 +1,19 @@
 //! Writes the `--save` file. An earlier undo is never lost, and an earlier plan is never left in
 //! place where it could be mistaken for the new one.
 
+use std::fs::Permissions;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use super::file_names::{highest_rotation, parent_dir, rotated_path};
 use super::input_file;
 use super::manifests::LIST_PREFIX;
+
+/// A response may contain Secrets.
+const OWNER_ONLY: u32 = 0o600;
 
 /// A pending `--save` file. Output goes to an anonymous temporary file and is copied when complete,
 /// so an interrupted command leaves no partial or empty file.
@@ -45,6 +50,10 @@ impl SaveFile {
     pub(super) fn finish(mut self) -> io::Result<()> {
         move_aside(&self.path)?;
         self.file.rewind()?;
+        // The mode in the options applies only to a new file.
+        if self.path.is_file() {
+            fs::set_permissions(&self.path, Permissions::from_mode(OWNER_ONLY))?;
+        }
         let mut saved = owner_only_options()
             .create(true)
             .truncate(true)
@@ -54,9 +63,8 @@ impl SaveFile {
     }
 }
 
-/// Returns options for an owner-only file, because a response may contain Secrets.
 fn owner_only_options() -> OpenOptions {
-    OpenOptions::new().write(true).mode(0o600).clone()
+    OpenOptions::new().write(true).mode(OWNER_ONLY).clone()
 }
 
 /// Creates an anonymous file in the directory of `path`, which also checks that the directory is
@@ -117,4 +125,23 @@ fn rotate(path: &Path, contents: &str) -> io::Result<()> {
         rotated.display()
     ));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn existing_file_becomes_readable_only_by_its_owner() {
+        let existing = tempfile::NamedTempFile::new().unwrap();
+        fs::set_permissions(&existing, Permissions::from_mode(0o644)).unwrap();
+
+        let save = SaveFile::create(existing.path()).unwrap();
+        save.file().unwrap().write_all(b"secret").unwrap();
+        save.finish().unwrap();
+
+        assert_eq!(fs::read(&existing).unwrap(), b"secret");
+        let mode = fs::metadata(&existing).unwrap().permissions().mode();
+        assert_eq!(mode & 0o777, 0o600);
+    }
 }

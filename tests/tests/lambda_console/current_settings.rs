@@ -94,7 +94,9 @@ async fn disabled_key_leads_to_the_snapshots_encryption() {
     encrypt_and_enlarge(&account, site.cluster.volume("main", "a")).await;
     account.disable_key().await;
     let rollback = json!({"cluster": CLUSTER, "replace": true});
-    let planned = site.console.plan.invoke(rollback).await.unwrap();
+    let planned = site.console.restore.invoke(rollback).await.unwrap();
+    // EC2's dry run passes all the same.
+    assert!(super::operator::summary(&planned).contains("does not check KMS keys"));
 
     let error = site
         .console

@@ -142,7 +142,7 @@ async fn rebuild_waits_out_the_snapshot_rate_limit_each_time() {
         let snapshots = account.fail_next("CreateSnapshot").on_volume(damaged);
         let snapshots = snapshots.body_contains(description).body_lacks("DryRun");
         let rejected = snapshots.with_error("SnapshotCreationPerVolumeRateExceeded", 400);
-        rejected.times(15).await;
+        rejected.times(2).await;
     }
 
     let output = shell.run("recover --yes --json").await;

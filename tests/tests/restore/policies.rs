@@ -1,7 +1,7 @@
 //! Tests restores under organization policies that require a custom tag in `CreateVolume`, reject
 //! one, or deny the call entirely.
 
-use scenarios::TestShell;
+use scenarios::cli::TestShell;
 
 use super::*;
 

@@ -75,7 +75,7 @@ async fn finds_deletion_automatically_unless_over_one_day_old() {
     // are read.
     for (minutes, suggested_flag) in [(25 * 60 - 10, "--since-revision "), (27 * 60, "--at ")] {
         account.freeze_clock(&after(minutes)).await;
-        let late = shell.run("undelete -n payments --yes").await;
+        let late = shell.run("undelete -n payments --dry-run").await;
         assert!(
             late.code == 1 && late.next_command().contains(suggested_flag),
             "{late:?}"
@@ -95,7 +95,7 @@ async fn finds_deletion_automatically_unless_over_one_day_old() {
     ns.sh("etcd-backup undelete -n payments --yes").await;
     ns.assert_restored(&before, "").await;
 
-    let again = shell.run("undelete -n payments --yes").await;
+    let again = shell.run("undelete -n payments --dry-run").await;
     assert!(
         again.code == 0 && again.stdout.starts_with("Nothing to do"),
         "{again:?}"

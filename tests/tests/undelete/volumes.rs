@@ -99,6 +99,24 @@ async fn deleted_or_reassigned_volume_only_causes_warning() {
     );
 }
 
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn claim_waits_until_its_volume_is_retained() {
+    let ns = namespace_with_bound_claims("doomed", &[("doomed", "Delete")]).await;
+    ns.snapshot_and_delete_namespace().await;
+
+    let failed = ns.shell.run("undelete -n doomed --db db --yes").await;
+    assert_eq!(failed.code, 1, "{failed:?}");
+    assert_eq!(ns.get("persistentvolumeclaims/doomed").await, Value::Null);
+
+    let mut lines = failed.stdout.lines().map(str::trim);
+    ns.sh(lines.find(|line| line.starts_with("kubectl")).unwrap())
+        .await;
+    ns.undelete_ok("").await;
+    let claim = ns.wait_for("persistentvolumeclaims/doomed", is_bound).await;
+    assert_eq!(claim["spec"]["volumeName"], "doomed");
+}
+
 /// The claim has neither an owner reference nor the selected label.
 #[tokio::test]
 #[ignore = "needs Kubernetes"]

@@ -31,6 +31,8 @@ pub struct Highlights {
     pub not_checked: Option<String>,
     /// Whether EC2 has confirmed in a dry run that no policy denies the restore.
     pub is_permitted: bool,
+    /// Whether the restore needs a KMS key that may be customer managed, which no dry run checks.
+    pub needs_customer_key: bool,
 }
 
 /// A backup that is newer than the restored one.
@@ -172,7 +174,12 @@ impl RestoreResult {
     pub fn describe_dry_run(&self) -> Option<String> {
         let follows_steps = matches!(self.next_action(), NextAction::Steps(_));
         let is_permitted = self.parts().all(|part| part.highlights.is_permitted);
-        (follows_steps && is_permitted).then(|| "EC2's dry run passed.".to_owned())
+        let sentence = if self.parts().any(|part| part.highlights.needs_customer_key) {
+            "EC2's dry run passed, but does not check KMS keys."
+        } else {
+            "EC2's dry run passed."
+        };
+        (follows_steps && is_permitted).then(|| sentence.to_owned())
     }
 
     /// Returns whether this plan would roll back etcd clusters that all appear to work.

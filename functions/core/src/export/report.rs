@@ -9,7 +9,9 @@ use etcd_backup_contract::{links, text};
 use super::request::StoreRestoreRequest;
 use super::steps::{PendingBackupCopy, RESTORE_CAVEATS, restart_step, restore_event};
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::restores::closing_steps::refresh_clients_step;
 use crate::model::snapshot_selection::ReadCandidate;
+
 use crate::model::store::compatibility;
 
 /// Builds the response for a finished export.
@@ -123,6 +125,10 @@ pub(super) fn next_steps(
         steps.push(Step::new(plan).with_details(text!["Or run ", manual]));
     }
     steps.push(restart_step(etcd_cluster));
+    steps.push(refresh_clients_step(
+        &etcd_cluster.cluster,
+        &[&etcd_cluster.name],
+    ));
     steps.push(Step::new(RESTORE_CAVEATS));
     steps.into_iter().collect()
 }

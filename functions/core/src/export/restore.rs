@@ -13,6 +13,7 @@ use super::request::StoreRestoreRequest;
 use super::steps::{PendingBackupCopy, RESTORE_CAVEATS, restart_step, restore_event};
 use crate::model::ec2::digest::DigestBuilder;
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::restores::closing_steps::refresh_clients_step;
 use crate::model::store::after_restore::check_and_back_up_step;
 use crate::model::store::compatibility::{self, RestorePrerequisite};
 use crate::model::store::contents::{StoreContents, StoredSpec, UnreadableStore};
@@ -361,21 +362,26 @@ impl StoreRestorePlan {
             return Steps::default();
         }
         let restart = restart_step(&self.request.etcd_cluster);
-        let caveats = Step::new(RESTORE_CAVEATS);
+
         let steps = if let Some(command) = command {
             let remove = Shell::new(Tool::Aws, ["s3", "rm", command]);
             let cancel = text![
                 "To cancel the command before etcd-manager reads it: ",
                 remove
             ];
-            let check_and_back_up = check_and_back_up_step(&self.request.etcd_cluster.cluster);
-            vec![restart, check_and_back_up, caveats, Step::new(cancel)]
+            let id = &self.request.etcd_cluster;
+            vec![
+                restart,
+                check_and_back_up_step(&id.cluster),
+                refresh_clients_step(&id.cluster, &[&id.name]),
+                Step::new(cancel),
+            ]
         } else {
             let write = text![
                 "To write the command for etcd-manager, ",
                 Remedy::WriteCommand
             ];
-            vec![caveats, Step::new(write), restart]
+            vec![Step::new(RESTORE_CAVEATS), Step::new(write), restart]
         };
         steps.into_iter().collect()
     }

@@ -11,8 +11,7 @@ use crate::model::store::after_restore::restart_in_place_advice;
 /// Describes the side effects of every etcd-manager restore.
 pub(super) const RESTORE_CAVEATS: &str = "etcd-manager restores the backup key by key into a new \
                                        etcd cluster. Leases are lost, so keys that had a lease \
-                                       never expire. All revisions change: replace all nodes \
-                                       afterwards";
+                                       never expire";
 
 /// The source and destination for copying a backup from the export store to etcd-manager's store.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -158,6 +158,11 @@ pub(crate) enum WriteBlocker {
          claim's volume was {0}"
     )]
     VolumeMismatch(String),
+    #[error(
+        "its volume {0} still exists, but has the Delete policy. Set that to Retain, and run the \
+         command again. For an empty disk instead, create the claim yourself"
+    )]
+    VolumeNotRetained(String),
     #[error("the API server rejected it: {0}")]
     Rejected(String),
     #[error("no controller has picked it up. Check that kube-controller-manager is running")]
@@ -252,12 +257,6 @@ pub(crate) enum UndeleteWarning {
     ExemptChange,
     #[error("these objects were deleted after the time range, so they stay deleted")]
     DeletedLater,
-    #[error(
-        "these claims get new, empty volumes, although their old ones still exist with the Delete \
-         policy. To keep an old volume's data, set its spec.persistentVolumeReclaimPolicy to \
-         Retain before you undelete the claim"
-    )]
-    VolumeNotRetained,
     #[error("these claims get new, empty volumes, because their old ones had the Delete policy")]
     NewVolume,
     #[error("these claims stay Pending, because other claims have taken their volumes")]

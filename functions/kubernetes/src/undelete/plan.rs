@@ -111,7 +111,8 @@ impl UndeletePlan {
 
     /// Returns the namespaces in `names` that are absent from the snapshot, or were being deleted
     /// or restored when it was taken.
-    fn missing_namespaces(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
+    #[must_use]
+    pub fn missing_namespaces(&self, names: &BTreeSet<String>) -> BTreeSet<String> {
         let is_intact =
             |id: ObjectId| !self.catalog[id].is_terminating() && !self.catalog[id].is_unfinished;
         let mut missing = names.clone();

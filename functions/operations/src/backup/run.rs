@@ -163,7 +163,7 @@ async fn observe(
             Ok(Ok(observed)) => return Ok(observed),
             Ok(Err(error))
                 if error.is_transient()
-                    && sleep_before_retry(&mut backoff, retry_deadline).await =>
+                    && sleep_before_retry(backoff.next_delay(), retry_deadline).await =>
             {
                 sink.progress(ProgressUpdate::Waiting(&format!(
                     "listing the volumes and snapshots again: {error}"

@@ -62,7 +62,8 @@ pub(crate) async fn delete(
         match error.kind {
             AwsErrorKind::Throttled => limiter.record_throttled(),
             AwsErrorKind::Unknown
-                if tries < MAX_ATTEMPTS && sleep_before_retry(&mut backoff, deadline).await =>
+                if tries < MAX_ATTEMPTS
+                    && sleep_before_retry(backoff.next_delay(), deadline).await =>
             {
                 tries += 1;
             }

@@ -6,4 +6,4 @@ mod wait;
 
 pub(crate) use delete::delete;
 pub(crate) use rate_limiter::RateLimiter;
-pub(crate) use wait::{early_retry_deadline, ec2_backoff, sleep_before_retry};
+pub(crate) use wait::{SNAPSHOT_INTERVAL, early_retry_deadline, ec2_backoff, sleep_before_retry};

@@ -11,7 +11,7 @@ use etcd_backup_core::model::ec2::tags::{self, Tags};
 use etcd_backup_core::model::recovery::storage::RecordTags;
 use etcd_backup_core::model::restore_tags::retirement::TagChange;
 use etcd_backup_core::model::volume_plan::new_volume::{NewVolume, ReturnedVolume, VolumeSource};
-use etcd_backup_core::recover::{AwsCall, CreateSnapshotParams};
+use etcd_backup_core::recover::{AwsCall, CreateSnapshotParams, RecoveryPhase};
 use futures::future::join_all;
 use jiff::Timestamp;
 use tokio::time::sleep;
@@ -22,7 +22,7 @@ use crate::aws::ec2::Permit;
 use crate::aws::error::{AwsError, AwsErrorKind};
 
 /// Maximum attempts at one optional snapshot or deletion. They are a second apart, unless another
-/// call has just succeeded. EC2 rejects a snapshot within 15 s of the previous one of the same volume.
+/// call has just succeeded.
 const MAX_ATTEMPTS: u32 = 25;
 
 /// The resource that a call created, if any.
@@ -131,14 +131,18 @@ impl RecoveryRunner<'_> {
     }
 
     /// Executes best-effort calls. Calls that are abandoned become warnings in the final result.
-    pub(super) async fn execute_optional(&mut self, calls: &[AwsCall]) {
+    pub(super) async fn execute_optional(&mut self, calls: &[AwsCall], phase: RecoveryPhase) {
         for failed in self.execute_all(calls).await {
             let is_transient = failed.error.is_transient();
             match &failed.call {
                 AwsCall::CreateSnapshot(CreateSnapshotParams { volume, .. }) => {
-                    if is_transient
-                        && consume_attempt(&mut self.retry_state.failed_snapshots, volume)
-                    {
+                    let state = &mut self.retry_state;
+                    let tries_again = if failed.error.kind == AwsErrorKind::SnapshotTooSoon {
+                        !state.snapshot_pauses.is_overdue(volume, phase)
+                    } else {
+                        is_transient && consume_attempt(&mut state.failed_snapshots, volume)
+                    };
+                    if tries_again {
                         // The planner will request the snapshot again.
                         continue;
                     }
@@ -166,7 +170,8 @@ impl RecoveryRunner<'_> {
     pub(super) async fn delete_temp_snapshots(&mut self, temp_snapshots: &[SnapshotId]) {
         loop {
             let deletions = self.pending_deletions(temp_snapshots);
-            self.execute_optional(&deletions).await;
+            self.execute_optional(&deletions, RecoveryPhase::CleanUp)
+                .await;
             if self.pending_deletions(temp_snapshots).is_empty() {
                 return;
             }
@@ -193,20 +198,32 @@ impl RecoveryRunner<'_> {
 
     /// Executes the calls concurrently, and returns those that failed.
     async fn execute_all(&mut self, calls: &[AwsCall]) -> Vec<FailedAwsCall> {
-        self.in_flight = calls.to_vec();
+        let (waiting, calls): (Vec<_>, Vec<_>) =
+            calls.iter().cloned().partition(|call| self.is_paused(call));
+        self.in_flight.clone_from(&calls);
         let results = join_all(calls.iter().map(|call| Box::pin(self.execute_call(call)))).await;
         self.in_flight.clear();
-        let mut failed = Vec::new();
-        for (call, result) in calls.iter().zip(results) {
+        let mut failed: Vec<_> = waiting.into_iter().map(paused_call).collect();
+        for (call, result) in calls.into_iter().zip(results) {
             match result {
-                Ok(created) => self.record_effect(call, created),
-                Err(error) => failed.push(FailedAwsCall {
-                    call: call.clone(),
-                    error,
-                }),
+                Ok(created) => self.record_effect(&call, created),
+                Err(error) => {
+                    if let AwsCall::CreateSnapshot(new) = &call
+                        && error.kind == AwsErrorKind::SnapshotTooSoon
+                    {
+                        let pauses = &mut self.retry_state.snapshot_pauses;
+                        pauses.record_refusal(&new.volume, Timestamp::now());
+                    }
+                    failed.push(FailedAwsCall { call, error });
+                }
             }
         }
         failed
+    }
+
+    fn is_paused(&self, call: &AwsCall) -> bool {
+        let pauses = &self.retry_state.snapshot_pauses;
+        matches!(call, AwsCall::CreateSnapshot(new) if pauses.is_paused(&new.volume, Timestamp::now()))
     }
 
     async fn execute_call(&self, call: &AwsCall) -> Result<CreatedResource, AwsError> {
@@ -285,6 +302,7 @@ impl RecoveryRunner<'_> {
                 self.retry_state.unlisted.insert(snapshot, Timestamp::now());
                 // The volume's next snapshot may have to wait just as long.
                 self.retry_state.failed_snapshots.remove(&new.volume);
+                self.retry_state.snapshot_pauses.clear(&new.volume);
             }
             (AwsCall::DeleteSnapshot(temp_snapshot), _) => {
                 self.observed
@@ -308,6 +326,17 @@ impl RecoveryRunner<'_> {
             _ => {}
         }
     }
+}
+
+/// Reports a snapshot that was not requested as EC2 would have, so that the same deadlines apply.
+fn paused_call(call: AwsCall) -> FailedAwsCall {
+    let error = AwsError {
+        kind: AwsErrorKind::SnapshotTooSoon,
+        message: "EC2 allows a snapshot of a volume only every 15 seconds".into(),
+        request_id: None,
+        is_server_error: false,
+    };
+    FailedAwsCall { call, error }
 }
 
 /// Makes a call with all tags of the snapshot, and again without custom tags if a policy denies it.

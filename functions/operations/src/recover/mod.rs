@@ -14,6 +14,7 @@ mod recovery;
 mod replacement;
 mod retry;
 mod retry_state;
+mod snapshot_pauses;
 mod stores;
 mod streak;
 

@@ -180,7 +180,7 @@ impl RecoveryRunner<'_> {
                 required,
             } => {
                 self.dry_run_all(&preflight_calls).await?;
-                self.execute_optional(&optional).await;
+                self.execute_optional(&optional, phase).await;
                 self.execute_required(&required).await?;
             }
             RecoveryAction::Wait { reason, .. } => {

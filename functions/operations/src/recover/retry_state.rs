@@ -7,6 +7,7 @@ use etcd_backup_core::model::ec2::ids::{SnapshotId, VolumeId};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use super::snapshot_pauses::SnapshotPauses;
 use super::streak::RepeatStreak;
 use crate::aws::error::AwsErrorKind;
 
@@ -20,6 +21,7 @@ pub(super) struct RetryState {
     pub(super) temp_snapshots: Vec<SnapshotId>,
     /// The number of failed attempts at each volume's next optional snapshot.
     pub(super) failed_snapshots: BTreeMap<VolumeId, u32>,
+    pub(super) snapshot_pauses: SnapshotPauses,
     /// The number of failed attempts to delete each temporary snapshot.
     pub(super) failed_deletions: BTreeMap<SnapshotId, u32>,
     /// A warning for each optional call that was abandoned.

@@ -74,6 +74,7 @@ async fn fresh_point_restores_from_only_complete_wal() {
 
     let stale = ns.shell.run("undelete -n billing --dry-run").await;
     assert_eq!(stale.code, 0, "{stale:?}");
+    assert_eq!(account.snapshots().await.len(), MEMBERS.len());
     let offer = suggestions(&stale)
         .into_iter()
         .find(|command| command.contains("--fresh"))
@@ -87,7 +88,7 @@ async fn fresh_point_restores_from_only_complete_wal() {
     let disks = [&without_wal, &with_gap, &intact];
     // Only the namespace deletion is reverted, so `on-purpose` is not restored although it was
     // deleted just seconds earlier.
-    let command = "etcd-backup undelete -n billing --fresh --yes";
+    let command = "etcd-backup undelete -n billing --yes";
     let line = format!("{command} 2>&1");
     let screen = run_with_disks(account, &kops, disks, ns.sh(&line)).await;
     assert_pre_incident_state(&ns).await;
@@ -98,16 +99,113 @@ async fn fresh_point_restores_from_only_complete_wal() {
         1
     );
 
-    account.clear_calls().await;
-    let second = undelete_ok(&ns, "-n billing").await;
+    // Nothing is missing any more, so only a new point could show another deletion.
+    let intact = ns.cluster.volume().await;
+    let second = undelete_ok(&ns, "-n billing");
+    let second = run_with_disks(account, &kops, [&intact; 3], second).await;
     assert_eq!(second["created"], json!([]));
     let same_revision = format!("before revision {},", second["last_revision"]);
     assert!(screen.contains(&same_revision), "{second} {screen}");
-    assert!(account.writes().await.is_empty());
 
-    let intact = ns.cluster.volume().await;
     let offer = as_dry_run(offer);
     run_with_disks(account, &kops, [&intact; 3], ns.sh(&offer)).await;
+}
+
+/// Creates a namespace whose objects have changed since the last backup, and then deletes it.
+async fn delete_after_changes(ns: &TestNamespace<'_>, kops: &KopsCluster<'_>) {
+    config_maps::create(ns).await;
+    back_up(ns, kops).await;
+    config_maps::change(ns).await;
+    ns.delete(&ns.namespace_path()).await;
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn history_that_shows_the_deletion_needs_no_snapshot() {
+    let ns = create_namespace("shown").await;
+    let kops = three_member_cluster(&ns.account).await;
+    delete_after_changes(&ns, &kops).await;
+    back_up(&ns, &kops).await;
+    ns.account.clear_calls().await;
+
+    undelete_ok(&ns, "-n shown").await;
+
+    assert_pre_incident_state(&ns).await;
+    assert!(ns.account.writes().await.is_empty());
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn older_deletion_of_another_object_does_not_replace_the_snapshot() {
+    let ns = create_namespace("older").await;
+    let kops = three_member_cluster(&ns.account).await;
+    config_maps::create(&ns).await;
+    back_up(&ns, &kops).await;
+    ns.delete("configmaps/on-purpose").await;
+    back_up(&ns, &kops).await;
+    ns.patch("configmaps/changed", json!({"data": {"mode": "second"}}))
+        .await;
+    ns.delete("configmaps/changed").await;
+
+    let disk = ns.cluster.volume().await;
+    run_with_disks(&ns.account, &kops, [&disk; 3], undelete_ok(&ns, "-n older")).await;
+
+    assert_eq!(ns.get("configmaps/changed").await["data"]["mode"], "second");
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn run_that_is_interrupted_while_it_waits_resumes_with_the_same_point() {
+    let ns = create_namespace("waiting").await;
+    let account = &ns.account;
+    let kops = three_member_cluster(account).await;
+    delete_after_changes(&ns, &kops).await;
+    account.keep_snapshots_pending().await;
+    let has_new_point = async || account.snapshots().await.len() == 2 * MEMBERS.len();
+    tokio::select! {
+        output = ns.shell.run("undelete -n waiting --yes") => panic!("{output:?}"),
+        () = poll_until("the run has created its point", has_new_point) => {}
+    }
+    for snapshot in account
+        .snapshots()
+        .await
+        .iter()
+        .filter(|it| it.state == "pending")
+    {
+        account
+            .put_disk(&snapshot.id, &ns.cluster.volume().await)
+            .await;
+    }
+    account.clear_calls().await;
+
+    let complete = async {
+        let is_polling = async || account.calls("DescribeSnapshots").await.len() > 5;
+        poll_until("the second run waits", is_polling).await;
+        account.settle_snapshots().await;
+    };
+    tokio::join!(undelete_ok(&ns, "-n waiting"), complete);
+
+    assert_pre_incident_state(&ns).await;
+    assert!(account.writes().await.is_empty());
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn older_state_is_only_offered_if_no_snapshot_can_be_taken() {
+    let ns = create_namespace("denied").await;
+    let kops = three_member_cluster(&ns.account).await;
+    delete_after_changes(&ns, &kops).await;
+    let snapshots = ns.account.fail_next("CreateSnapshot").always();
+    snapshots.with_error("UnauthorizedOperation", 403).await;
+
+    let refused = ns.shell.run("undelete -n denied --yes").await;
+    assert_eq!(refused.code, 1, "{refused:?}");
+    assert_eq!(ns.get(&ns.namespace_path()).await, Value::Null);
+
+    ns.sh(&format!("{} --yes", suggestions(&refused).pop().unwrap()))
+        .await;
+    let modes = config_maps::live_modes(&ns).await;
+    assert_eq!(modes, ["changed first", "old first", "on-purpose first"]);
 }
 
 /// A fresh recovery point is unverified, so no tag shows that the first member is lagging.
@@ -150,7 +248,9 @@ async fn member_lagging_behind_previous_point_is_ignored() {
     account.put_disk(&snapshots["a"], &stopped).await;
     ns.delete("configmaps/page").await;
 
-    ns.sh("etcd-backup undelete -n pensions --yes").await;
+    // With `--other-cluster`, the command does not wait for the pending snapshots.
+    ns.sh("etcd-backup undelete -n pensions --other-cluster --yes")
+        .await;
     assert_eq!(config_maps::live_modes(&ns).await, ["page new"]);
 }
 
@@ -174,9 +274,9 @@ async fn overwrite_uses_latest_point_without_recent_deletion() {
     ns.patch("configmaps/page", config_map_with_mode("page", "bad"))
         .await;
 
-    // The second run must not fall back to an older point.
+    // With `--other-cluster`, no point is created. The second run must not fall back to an older one.
     for _ in 0..2 {
-        ns.sh("etcd-backup undelete -n rates --overwrite --yes")
+        ns.sh("etcd-backup undelete -n rates --overwrite --other-cluster --yes")
             .await;
         assert_eq!(config_maps::live_modes(&ns).await, ["page good"]);
     }
@@ -262,7 +362,7 @@ async fn suggestions_lead_to_harmful_change() {
     ns.patch("configmaps/page", note).await;
     back_up(&ns, &kops).await;
 
-    let selection = "undelete -n tariffs --kind configmap --name page";
+    let selection = "undelete -n tariffs --kind configmap --name page --dry-run";
     let without_overwrite = ns.shell.run(selection).await;
     let plan = ns.shell.run_shell(without_overwrite.next_command()).await;
     assert!(

@@ -86,10 +86,12 @@ impl EtcdctlVersion {
         if self == Self::V2 {
             return "by exporting the objects with kubectl".into();
         }
+        // etcdctl runs in etcd-manager's container, which has the node's files under `/rootfs`.
+        let file = format!("/root/{etcd_cluster}.db");
         text![
             self.location_hint(etcd_cluster),
-            ": ",
-            command(&["snapshot", "save", "FILE"])
+            ", and copy {file} off that node: ",
+            command(&["snapshot", "save", &format!("/rootfs{file}")])
         ]
     }
 
@@ -130,6 +132,17 @@ mod tests {
 
     use super::*;
     use crate::model::fixtures::{main_etcd_cluster, ok_verdict_tag};
+
+    /// kops mounts the node's root at `/rootfs` (`pkg/model/components/etcdmanager/model.go`).
+    #[test]
+    fn saved_snapshot_outlives_the_container() {
+        let step = EtcdctlVersion::Current.save_instructions(&main_etcd_cluster().name);
+        let Some(Part::Run(save)) = step.parts().last() else {
+            panic!("the instructions should end with a command");
+        };
+        let on_node = save.arguments[2].strip_prefix("/rootfs").unwrap();
+        assert!(step.first_step().contains(&format!(" {on_node} ")));
+    }
 
     /// etcd's CHANGELOG-3.3 adds `endpoint --cluster` and `endpoint hashkv`, and `etcdctl` 3.1 and
     /// 3.2 refuse both.

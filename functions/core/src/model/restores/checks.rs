@@ -87,7 +87,9 @@ pub(crate) fn check_etcd(etcdctl: EtcdctlVersion, all: &[StartedMembers]) -> Tex
         "): ",
         Text::join(EtcdctlVersion::cluster_checks(), ", "),
         ". Expect ",
-        expected.join(", and ")
+        expected.join(", and "),
+        // Cilium's members all advertise one name, as do all members with `APIServerNodes`.
+        ". If a `member_id` repeats, ask each node without `--cluster`"
     ]
 }
 

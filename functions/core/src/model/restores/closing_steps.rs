@@ -3,11 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Shell;
 use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::{links, text};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::model::ec2::commands;
+use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::ids::{Cluster, Member};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::MemberList;
@@ -32,8 +34,19 @@ pub(crate) fn recently_restored<'a>(
 pub(crate) fn replace_nodes_step(cluster: &Cluster, instruction: &str) -> Step {
     let roll = commands::kops("rolling-update", cluster, &["--force", "--yes"]);
     // kubernetes#107457 and #131115 describe the missed changes.
-    Step::new(text!["{instruction}: ", roll])
+    Step::new(text!["{instruction}. ", validate_and_roll(cluster, roll)])
         .with_details("etcd now reuses revisions, so running clients would miss changes")
+}
+
+/// Says how to run a rolling update. kops validates the cluster first, which fails for an instance
+/// that is newer than etcd's data, and so has no Node (kubernetes/kops#14129).
+pub(crate) fn validate_and_roll(cluster: &Cluster, rolling_update: Shell) -> Text {
+    text![
+        "First terminate any worker that has \"not yet joined\": ",
+        commands::kops("validate", cluster, &[]),
+        ". Then: ",
+        rolling_update
+    ]
 }
 
 /// Only `main` has the API servers' addresses. Each running one then writes its own again.
@@ -42,6 +55,19 @@ pub(crate) fn remove_leases_step(etcdctl: EtcdctlVersion) -> Step {
         "Clear the old API server addresses in main. Running servers register again: ",
         etcdctl.delete_prefix("/registry/masterleases/")
     ])
+}
+
+/// Returns the step that follows etcd-manager's own restore. That drops all leases, so the API
+/// servers' old addresses would never expire (kubernetes/kops#7054).
+pub(crate) fn refresh_clients_step(cluster: &Cluster, etcd_clusters: &[&EtcdCluster]) -> Step {
+    let has_main = etcd_clusters.iter().any(|name| name.as_str() == "main");
+    let mut advice = Vec::new();
+    if has_main {
+        advice.push(remove_leases_step(EtcdctlVersion::Current).what);
+    }
+    let instruction = "All revisions have changed, so replace all nodes, including workers";
+    advice.push(replace_nodes_step(cluster, instruction).what);
+    Step::new(Text::join(advice, ". "))
 }
 
 pub(crate) fn restart_external_clients_step(etcdctl: EtcdctlVersion) -> Step {

@@ -24,16 +24,20 @@ pub(crate) fn restart_in_place_advice(etcd_clusters: &[&EtcdCluster]) -> Text {
     advice
 }
 
-/// Returns the command that stops an etcd cluster's etcd-manager, which the kubelet then restarts.
-/// It selects by pod, because kops gives the container the same name in every etcd cluster.
+/// Returns the command that ends an etcd cluster's etcd-manager, which the kubelet then restarts.
+/// kops has not installed `crictl` by default since 1.34.
 ///
-/// The command is plain text: `Shell` would quote the substitutions, and older CLIs do not know
-/// `crictl` as a `Tool`.
+/// The command also ends etcd, because the container's `go-runner` would wait for its output. It is
+/// plain text, because `Shell` would quote the substitutions.
 fn restart_command(etcd_cluster: &EtcdCluster) -> String {
-    let pod_name = format!("etcd-manager-{etcd_cluster}");
-    let pod_name = shell_quote(&pod_name);
-    let find_pod = format!("crictl pods -q --name {pod_name} --state ready");
-    format!(r#"crictl stop "$(crictl ps -q --pod "$({find_pod})")""#)
+    let name = if etcd_cluster.as_str() == "main" {
+        "etcd".to_owned()
+    } else {
+        format!("etcd-{etcd_cluster}")
+    };
+    let pattern = format!("^[^ ]*/etcd-manager .*--cluster-name={name} ");
+    let pattern = shell_quote(&pattern);
+    format!("pid=$(pgrep -f {pattern}) && kill -KILL $pid $(pgrep -P $pid)")
 }
 
 /// Returns the step that checks the restore and takes a new recovery point. Without a new point, a
@@ -58,10 +62,15 @@ mod tests {
     use super::*;
     use crate::model::fixtures::main_etcd_cluster;
 
-    /// `tools/docs/test_masters.py` runs the manual's command.
+    /// `tools/docs/test_restart.py` runs the manual's command, also with the other names that kops
+    /// passes to etcd-manager.
     #[test]
     fn restart_command_matches_manual() {
         let manual = include_str!("../../../../../docs/reference/export.md");
         assert!(manual.contains(&restart_command(&main_etcd_cluster().name)));
+
+        let events = restart_command(&EtcdCluster::parse("events").unwrap());
+        assert!(manual.contains(&events.replace("=etcd-events ", "=etcd ")));
+        assert!(!manual.contains(&events));
     }
 }

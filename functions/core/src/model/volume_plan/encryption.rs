@@ -8,6 +8,12 @@ use crate::model::snapshot::Snapshot;
 /// The key with which EBS encrypts a volume if the account has chosen no other.
 pub(crate) const AWS_MANAGED_KEY: &str = "alias/aws/ebs";
 
+/// Ignores the AWS managed key, which every role in the account can use
+/// (kubernetes/kubernetes#62171).
+pub(super) fn customer_key(key: Option<&str>) -> Option<&str> {
+    key.filter(|key| !key.ends_with(AWS_MANAGED_KEY))
+}
+
 /// The EBS default encryption settings of this account and region.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EbsDefaultEncryption {

@@ -1,10 +1,12 @@
 //! Per-member restore plans.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use etcd_backup_contract::findings::Layout;
 
 use super::encryption::Encryption;
+use super::encryption::customer_key;
 use super::new_volume::NewVolume;
 use super::old_volumes::OldVolumes;
 use super::planned_volume::PlannedVolume;
@@ -55,6 +57,8 @@ pub struct MemberRestorePlan {
     pub previous_zone: Option<Zone>,
     /// The old volume's encryption settings, if known.
     pub encryption: Option<Encryption>,
+    /// The key of the source snapshot, which EC2 needs too.
+    pub snapshot_key: Option<String>,
     /// The program that wrote the snapshot's data, if `verify` has read it.
     pub layout: Option<Layout>,
     /// The volumes that are tagged as this member's and must be retired.
@@ -77,6 +81,13 @@ pub enum MemberRestoreState {
 }
 
 impl MemberRestorePlan {
+    /// Returns the keys that EC2 needs to create the volume, and that may be customer managed.
+    pub(crate) fn customer_keys(&self) -> BTreeSet<&str> {
+        let keys = [&self.snapshot_key, &self.new.settings.kms_key].into_iter();
+        keys.filter_map(|key| customer_key(key.as_deref()))
+            .collect()
+    }
+
     /// Creates the plan for a member whose new volume does not exist yet. `volumes` is the full EC2
     /// listing.
     pub(crate) fn new(
@@ -94,6 +105,7 @@ impl MemberRestorePlan {
             previous_zone: current_zone.or(recorded_zone).cloned(),
             member_ref: planned_volume.member_ref,
             owner: source.snapshot.owner.clone(),
+            snapshot_key: source.snapshot.kms_key.clone(),
             new: planned_volume.new,
             final_tags: planned_volume.final_tags,
             omitted_tags: planned_volume.omitted_tags,

@@ -5,6 +5,7 @@ use etcd_backup_contract::{export, field, links, text, variable};
 
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::recovery::record::{NewerBackup, RecoveryRecord};
+use crate::model::restores::closing_steps::refresh_clients_step;
 use crate::model::store::{after_restore, compatibility};
 use crate::recover::observed::ObservedCluster;
 
@@ -43,11 +44,12 @@ pub(super) fn newer_backup_steps(observed: &ObservedCluster, record: &RecoveryRe
     }
     if !offered.is_empty() {
         steps.push(Step::new(text![
-            "If you are not restoring a backup, skip this step and the next. Once the restore \
-             commands for all the backups you want are written, ",
+            "If you are not restoring a backup, skip this step and the next two. Once the \
+             restore commands for all the backups you want are written, ",
             after_restore::restart_in_place_advice(&offered)
         ]));
         steps.push(after_restore::check_and_back_up_step(&record.cluster));
+        steps.push(refresh_clients_step(&record.cluster, &offered));
     }
     steps
 }

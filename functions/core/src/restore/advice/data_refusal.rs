@@ -1,27 +1,17 @@
 //! Withholds the `apply` of data that the operator has not chosen, and that is not recommended.
 
-use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::humanize::etcd_clusters_at_start;
-use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::{field, humanize, text};
+use etcd_backup_contract::{field, text};
 
-use super::diagnosis::untagged_volumes;
 use super::offer::Suggestion;
-use super::other_clusters::OtherEtcdClusters;
-use super::other_history;
 use super::suggestion::{
     better_data, is_discarded, is_refused, restores_as_recommended, use_copies,
 };
-use super::zone_outage;
 use crate::model::catalog::DataRequest;
-use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
-use crate::model::kops::discovery::live_member_volumes;
-use crate::model::volume_plan::stages::Stages;
-use crate::restore::request::validated::AllowedRisk;
+use crate::model::catalog::{DataEntry, Recommendation};
 use crate::restore::selection::latest::find_damaged_predecessor;
 use crate::restore::selection::selected::RestoreSelection;
-use crate::restore::selection::zones::ZoneGuesser;
 use crate::restore::situation::Situation;
 
 /// Returns why the plan gets no `apply`, given its suggestion. An operator who has named the data

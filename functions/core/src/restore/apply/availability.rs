@@ -1,9 +1,12 @@
 //! Checks whether the volumes created by an apply are ready for use.
 
+use etcd_backup_contract::humanize::format_list;
+
 use super::lookup::{find_volume, has_work_for};
 use super::step_check::StepDecision;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState, describe_failure};
+use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
 use crate::restore::plan::restore_plan::RestorePlan;
 
@@ -57,19 +60,23 @@ fn check_usable(member: &Member, volume: &Volume) -> StepDecision {
     }
 }
 
-/// Returns the decision to withdraw because a new volume has disappeared. If it had a KMS key, the
-/// message gives that as the likely cause.
+/// Returns the decision to withdraw because a new volume has disappeared. A key that it or its
+/// snapshot has is the likely cause.
 fn withdraw_for_missing_volume(plan: &RestorePlan, member: &Member, id: &VolumeId) -> StepDecision {
     let reason = format!("member {member}: its volume {id} has disappeared");
     let planned = plan
         .members
         .iter()
         .find(|planned| planned.member_ref.member == *member);
-    let key = planned.and_then(|planned| planned.new.settings.kms_key.as_ref());
-    StepDecision::Withdraw(match key {
-        Some(key) => {
-            format!("{reason}: EC2 deletes a new volume if access to its KMS key is denied ({key})")
-        }
-        None => reason,
-    })
+    let keys = planned
+        .map(MemberRestorePlan::customer_keys)
+        .unwrap_or_default();
+    if keys.is_empty() {
+        return StepDecision::Withdraw(reason);
+    }
+    let keys = format_list(keys);
+    StepDecision::Withdraw(format!(
+        "{reason}: EC2 deletes a new volume if it may not use its KMS key or the snapshot's. Check \
+         that the stack's `KmsKeyArns` parameter lists {keys}"
+    ))
 }

@@ -7,7 +7,6 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Acceptance, Event, ResolvedRequest};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
-use etcd_backup_contract::warning::WarningType;
 use jiff::SignedDuration;
 use jiff::Timestamp;
 
@@ -94,6 +93,8 @@ impl RestorePlan {
     /// Records the objections that EC2 has raised in a dry run, if any.
     pub fn add_dry_run(&mut self, objections: Vec<Warning>) {
         self.advice.highlights.is_permitted = objections.is_empty();
+        let needs_key = self.members.iter().any(|it| !it.customer_keys().is_empty());
+        self.advice.highlights.needs_customer_key = needs_key;
         self.warnings.extend(objections);
     }
 

@@ -280,17 +280,18 @@ fn apply_proceeds_only_when_all_volumes_available() {
 }
 
 #[test]
-fn vanished_volume_message_names_kms_key() {
+fn vanished_volume_message_names_both_kms_keys() {
     let with_key = |snapshot| Snapshot {
         encrypted: true,
         kms_key: Some("arn:key".to_owned()),
         ..snapshot
     };
-    let plan = plan_restore(
+    let mut plan = plan_restore(
         &replace_request(),
         old_volumes(),
         snapshots().into_iter().map(with_key).collect(),
     );
+    plan.members[0].new.settings.kms_key = Some("arn:new".to_owned());
     let volumes = without_volume(ApplyPhase::Created, "vol-new-a");
     let gone = describe_decision(plan.check_available(
         &all_new_ids(),
@@ -299,7 +300,9 @@ fn vanished_volume_message_names_kms_key() {
     ));
     assert!(
         gone.starts_with("withdraw: ")
-            && gone.ends_with("access to its KMS key is denied (arn:key)"),
+            && ["arn:key", "arn:new", "KmsKeyArns"]
+                .iter()
+                .all(|it| gone.contains(it)),
         "{gone}"
     );
 }

@@ -16,7 +16,7 @@ use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_r
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::raft::quorum;
 use crate::model::restores::checks::{StartedMembers, check_etcd};
-use crate::model::restores::closing_steps::resume_kops_step;
+use crate::model::restores::closing_steps::{resume_kops_step, validate_and_roll};
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::check_store_step;
 use crate::restore::observed::RestoreObservation;
@@ -70,8 +70,8 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         steps.push(resume_kops_step(cluster, &BTreeSet::new()));
         steps.push(Step::new(text![
             "If etcd ran on the restored volumes, replace the worker nodes. They have cached \
-             revisions that no longer apply: ",
-            commands::replace_workers(cluster)
+             revisions that no longer apply. ",
+            validate_and_roll(cluster, commands::replace_workers(cluster))
         ]));
     }
     steps.push(Step::new(format!(

@@ -235,6 +235,11 @@ impl UndeletePlanner {
         }
         self.releases.add_upgrade_warnings(&mut plan.warnings);
         flag_volumes_at_risk(&mut plan);
+        for ObjectOutcome { outcome, .. } in plan.unwritten.values() {
+            if let UndeleteOutcome::Failed(WriteBlocker::VolumeNotRetained(volume)) = outcome {
+                plan.volumes_at_risk.insert(volume.clone());
+            }
+        }
         plan.fail_blocked_writes();
         add_skip_warnings(&mut plan);
         plan

@@ -37,14 +37,11 @@ pub(super) fn plan_volume(
     let identity = &claim.identity;
     let reserved_for = bound_claim(&live);
     if !claim.keeps_volume {
-        if reserved_for.as_ref() == Some(identity) {
-            warnings.add(
-                UndeleteWarning::VolumeNotRetained,
-                format!("{identity} (volume {name})"),
-            );
-        } else {
-            warnings.add(UndeleteWarning::NewVolume, identity);
+        // A new claim would get an empty disk, and could never be bound to this one.
+        if reserved_for.as_ref() == Some(identity) && claim.action.is_create() {
+            return Ok(Some(WriteBlocker::VolumeNotRetained(name.to_owned())));
         }
+        warnings.add(UndeleteWarning::NewVolume, identity);
     } else if let Some(other) = reserved_for
         && other != *identity
     {

@@ -122,9 +122,8 @@ fn transient_kind(code: &str) -> Option<AwsErrorKind> {
         | "SlowDown"
         | "EC2ThrottledException" => AwsErrorKind::Throttled,
         "PendingSnapshotLimitExceeded" => AwsErrorKind::PendingAtLimit,
-        "SnapshotCreationPerVolumeRateExceeded" | "ConcurrentSnapshotLimitExceeded" => {
-            AwsErrorKind::VolumeAtLimit
-        }
+        "SnapshotCreationPerVolumeRateExceeded" => AwsErrorKind::SnapshotTooSoon,
+        "ConcurrentSnapshotLimitExceeded" => AwsErrorKind::VolumeAtLimit,
         // A resource in transition, a concurrent tag update, a zone out of capacity, an expired
         // pagination token, data corrupted in transit, an unresponsive KMS, or clock skew that is
         // being corrected.

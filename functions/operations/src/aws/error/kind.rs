@@ -10,6 +10,8 @@ pub enum AwsErrorKind {
     Throttled,
     /// The volume has temporarily reached its snapshot limit. The call had no effect.
     VolumeAtLimit,
+    /// The volume's last snapshot was requested less than 15 seconds ago. The call had no effect.
+    SnapshotTooSoon,
     /// The account has the maximum number of pending snapshots, and one must complete first. The
     /// call had no effect.
     PendingAtLimit,
@@ -50,6 +52,7 @@ impl AwsErrorKind {
         match self {
             Self::Throttled
             | Self::VolumeAtLimit
+            | Self::SnapshotTooSoon
             | Self::PendingAtLimit
             | Self::Unknown
             | Self::Busy

@@ -17,7 +17,7 @@ use crate::Deadline;
 use crate::aws::ec2::{Ec2Client, Permit};
 use crate::aws::error::{AwsError, AwsErrorKind};
 use crate::backoff::Backoff;
-use crate::pacing::{early_retry_deadline, ec2_backoff, sleep_before_retry};
+use crate::pacing::{SNAPSHOT_INTERVAL, early_retry_deadline, ec2_backoff, sleep_before_retry};
 
 /// How long to look for a snapshot after a lost response. EC2's listings are eventually consistent.
 const RECONCILE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -85,6 +85,7 @@ impl<'a> SnapshotAttempts<'a> {
                 AwsErrorKind::Throttled => self.wait_after_throttling(&error, permit).await,
                 AwsErrorKind::PendingAtLimit => self.wait_for_capacity(&error, permit).await,
                 AwsErrorKind::VolumeAtLimit
+                | AwsErrorKind::SnapshotTooSoon
                 | AwsErrorKind::Busy
                 | AwsErrorKind::CredentialsExpired => self.back_off(&error, permit).await,
                 AwsErrorKind::Unknown => {
@@ -197,7 +198,12 @@ impl<'a> SnapshotAttempts<'a> {
             .retry_deadline
             .get_or_insert_with(|| early_retry_deadline(self.deadline));
         let loan = self.context.pending.lend_reservation();
-        let has_paused = sleep_before_retry(&mut self.backoff, retry_deadline).await;
+        let delay = if error.kind == AwsErrorKind::SnapshotTooSoon {
+            SNAPSHOT_INTERVAL
+        } else {
+            self.backoff.next_delay()
+        };
+        let has_paused = sleep_before_retry(delay, retry_deadline).await;
         drop(loan);
         has_paused && self.wait_for_rate_limit().await
     }
@@ -260,7 +266,7 @@ async fn reconcile(
             Ok(Err(error)) => format!("the search for the snapshot failed: {error}"),
             Err(_) => "there was no time to look for the snapshot before the deadline".to_owned(),
         };
-        if Instant::now() >= until || !sleep_before_retry(&mut backoff, deadline).await {
+        if Instant::now() >= until || !sleep_before_retry(backoff.next_delay(), deadline).await {
             return MemberBackupOutcome::Failed(text!["{lost}; {reason}; a retry checks again"]);
         }
     }

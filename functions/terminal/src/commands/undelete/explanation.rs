@@ -10,7 +10,7 @@ use etcd_backup_kubernetes::undelete::ObjectVersion;
 use etcd_backup_operations::aws::time;
 use jiff::Timestamp;
 
-use super::flags::{UndeleteCommand, objects_command};
+use super::flags::objects_command;
 use crate::churn::{ChurnSummaryScope, render_churn};
 use crate::command_line::CommandLine;
 use crate::incidents::{LogBurst, find_bursts, undelete_command_at};
@@ -48,7 +48,7 @@ impl SelectionExplanation {
     pub(super) fn new(
         proposal: &mut UndeleteProposal,
         current: &CommandLine,
-        flags: &UndeleteCommand,
+        is_fresh: bool,
         is_verbose: bool,
     ) -> Self {
         Self {
@@ -61,7 +61,7 @@ impl SelectionExplanation {
                 .is_some_and(|period| period.revisions.last.is_none()),
             has_matches: proposal.plan.write_count() > 0 || proposal.plan.has_missing_objects(),
             current: current.clone(),
-            is_fresh: flags.fresh,
+            is_fresh,
             is_verbose,
         }
     }

@@ -24,13 +24,14 @@ use crate::settings::SettingsFlags;
 #[command(after_help = "\
 This command searches etcd's history for the newest deletion of the objects that
 you select. It shows what it would create, asks for confirmation, and creates
-each object as it was just before its own deletion. Existing objects are only
-replaced with --overwrite. If it is interrupted, run it again to continue.
+each object as it was just before its own deletion. If the history ends too
+early, it first creates a recovery point. Existing objects are only replaced
+with --overwrite. If it is interrupted, run it again to continue.
 
 Examples:
-  etcd-backup undelete -n payments --fresh
+  etcd-backup undelete -n payments
   etcd-backup undelete -n shop,payments --exclude job --exclude secret/old-key
-  etcd-backup undelete -n payments --kind secret --name db --overwrite --fresh
+  etcd-backup undelete -n payments --kind secret --name db --overwrite
   etcd-backup undelete -n payments --since 14:00 --overwrite --fresh
   etcd-backup undelete -l app=shop --as-of 14:39:50
   etcd-backup undelete --helm-release shop --db snapshot.db")]
@@ -45,8 +46,7 @@ pub(crate) struct UndeleteCommand {
     pub(super) from: SourceFlags,
     #[command(flatten)]
     pub(super) period: TimeRangeFlags,
-    /// Creates a recovery point first, so that no change since the last backup is lost. This
-    /// happens even with --dry-run
+    /// Always creates a recovery point first, even with a time or --dry-run
     #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
     pub(super) fresh: bool,
     /// Also reverts changes to existing objects. If you name a single object, this reverts its

@@ -5,6 +5,7 @@ mod explanation;
 mod fields_screen;
 mod flags;
 mod pinning;
+mod proposer;
 #[cfg(test)]
 mod released_formats;
 mod same_name;
@@ -19,20 +20,17 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::objects::{Event, Moment};
 use etcd_backup_contract::text;
-use etcd_backup_core::objects::{FileInputs, ObjectsRequest};
-use etcd_backup_kubernetes::undelete::{PlannerOptions, UndeletePlan, UndeleteReport};
+use etcd_backup_core::objects::FileInputs;
+use etcd_backup_kubernetes::undelete::{UndeletePlan, UndeleteReport};
 use etcd_backup_operations::OperationError;
-use etcd_backup_operations::aws::time;
-use etcd_backup_operations::blocks::run_blocking;
-use etcd_backup_operations::objects::{
-    DatabaseInput, HistoryRange, ObjectReader, ObjectsError, ObjectsQuery, OpenedDatabase,
-};
+use etcd_backup_operations::objects::{HistoryRange, ObjectsQuery};
 use serde::Serialize;
 use serde_json::json;
 
 use self::explanation::SelectionExplanation;
 pub(crate) use self::flags::UndeleteCommand;
 use self::pinning::{pin_command, refuse_if_ambiguous, refuse_unless_recent};
+use self::proposer::Proposer;
 use self::screen::UndeleteRenderer;
 use crate::command::CliCommand;
 use crate::filter::load_encryption_keys;
@@ -43,7 +41,7 @@ use crate::resolve::point_fields;
 use crate::screen::Screen;
 use crate::session::CliSession;
 use crate::settings::SettingOverrides;
-use crate::workflows::undelete::{UndeleteProposal, UndeleteRunner, plan_range_revert, search};
+use crate::workflows::undelete::{UndeleteProposal, UndeleteRunner};
 
 impl CliCommand for UndeleteCommand {
     fn name(&self) -> &'static str {
@@ -84,37 +82,30 @@ impl CliCommand for UndeleteCommand {
         filter.changed_by.clone_from(&self.changed_by);
         filter.release = self.helm_release.as_deref().map(str::to_lowercase);
 
-        let options = PlannerOptions {
-            overwrite: self.overwrite,
-            is_fresh_snapshot: self.fresh,
-            allow_other_cluster: self.other_cluster,
-            is_search: self.is_search(),
-            now: time::now(),
+        let proposer = Proposer {
+            flags: &self,
+            session,
+            progress: &session.spinner,
+            cluster: &cluster,
+            event: &fresh_event,
+            filter: &filter,
+            aws: aws.as_ref(),
+            request,
+            period,
         };
-        let mut runner =
-            UndeleteRunner::connect(&cluster, options, session.options.verbose, &session.spinner)
-                .await?;
-        if self.fresh {
-            session.create_fresh_point_for_event(&fresh_event).await?;
-        }
-        let reader = ObjectReader {
-            wanted: &filter,
-            can_suggest_fresh: !self.fresh,
-            before: None,
-            aws: aws
-                .as_ref()
-                .map(|aws| aws.snapshot_access(session.run_context())),
-        };
-        let mut proposal =
-            Box::pin(self.propose(&mut runner, &reader, request, period, session)).await?;
+        let (runner, mut proposal) = Box::pin(proposer.propose()).await?;
         if self.is_search() {
             refuse_if_ambiguous(&proposal)?;
             refuse_unless_recent(&proposal)?;
         }
         let unpinned = session.related.current.clone();
         session.related.current = pin_command(&unpinned, &proposal);
-        let explanation =
-            SelectionExplanation::new(&mut proposal, &unpinned, &self, session.options.verbose);
+        let explanation = SelectionExplanation::new(
+            &mut proposal,
+            &unpinned,
+            runner.has_fresh_point(),
+            session.options.verbose,
+        );
         Box::pin(self.execute_plan(&runner, proposal, &explanation, &cluster, session)).await
     }
 }
@@ -174,37 +165,6 @@ impl UndeleteCommand {
             period,
         );
         Ok(event)
-    }
-
-    /// Builds the plan for the requested point in time or time range, or else searches the history
-    /// for one.
-    async fn propose(
-        &self,
-        runner: &mut UndeleteRunner<'_>,
-        reader: &ObjectReader<'_>,
-        request: ObjectsRequest,
-        period: Option<HistoryRange>,
-        session: &CliSession,
-    ) -> Result<UndeleteProposal, OperationError> {
-        let file = session
-            .open_database(self.from.db.clone().map(DatabaseInput::from))
-            .await?;
-        let earlier = session
-            .open_earlier_database(self.from.earlier.path.as_deref(), file.as_ref())
-            .await?;
-        let file = verify_checksum(file).await?;
-        let earlier = verify_checksum(earlier).await?;
-        if !self.is_search() && request.as_of.is_none() && period.is_none() {
-            let read = reader.read(file, request.from, |_| true).await?;
-            return Ok(runner.plan(read).await?);
-        }
-        let histories = reader.open_history(file, earlier, request.from).await?;
-        let proposal = match (request.as_of, period) {
-            (Some(moment), _) => runner.plan(histories.read_at(moment).await?).await?,
-            (None, Some(period)) => plan_range_revert(histories, runner, period).await?,
-            (None, None) => search(histories, runner, time::now()).await?,
-        };
-        Ok(proposal)
     }
 
     /// Checks the plan, and executes it if it has writes and the user confirms.
@@ -364,17 +324,4 @@ fn print_to_stderr(screen: &Screen, session: &CliSession) {
     session.spinner.clear();
     let printed = print(&mut io::stderr(), screen, session);
     drop(printed.and_then(|()| writeln!(io::stderr())));
-}
-
-/// Returns the database after verifying its checksum.
-async fn verify_checksum(
-    file: Option<OpenedDatabase>,
-) -> Result<Option<OpenedDatabase>, OperationError> {
-    let Some(file) = file else {
-        return Ok(None);
-    };
-    let checked = run_blocking(|| file.verify_checksum())
-        .await
-        .map_err(ObjectsError::from)?;
-    checked.map(Some).map_err(OperationError::invalid)
 }

@@ -8,6 +8,7 @@ use etcd_backup_contract::objects::{Moment, Named, What};
 use etcd_backup_contract::{field, printable, text};
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::objects::DEFAULT_LOOKBACK;
+use jiff::Timestamp;
 
 use crate::command_line::CommandLine;
 use crate::incidents::{RevisionRange, describe_object, find_bursts, undelete_command};
@@ -79,29 +80,24 @@ fn pinning_flags(proposal: &UndeleteProposal, moment: Moment) -> Fields {
     }
 }
 
+/// Returns the time of a proposal's data and the flags that select it, unless it is from a file.
+pub(super) fn flags_for_state(proposal: &UndeleteProposal) -> Option<(Timestamp, Fields)> {
+    let point = proposal.source.as_ref()?.recovery_point;
+    Some(match proposal.moment {
+        Some(moment) => (moment.as_of?, pinning_flags(proposal, moment)),
+        None => (point, field_value(flag::AT, point)),
+    })
+}
+
 /// Refuses a search result that is more than a day old, so that the user must select it explicitly.
 /// Files given with `--db` may be of any age.
 pub(super) fn refuse_unless_recent(proposal: &UndeleteProposal) -> Result<(), Refusal> {
-    let Some(source) = &proposal.source else {
+    let Some((time, remedy)) = flags_for_state(proposal) else {
         return Ok(());
     };
-    let (subject, time, remedy) = match proposal.moment {
-        Some(moment) => {
-            let Some(time) = moment.as_of else {
-                return Ok(());
-            };
-            let remedy = pinning_flags(proposal, moment);
-            (
-                "the newest matching deletion or change was at",
-                time,
-                remedy,
-            )
-        }
-        None => (
-            "the newest recovery point with an object that the cluster lacks is",
-            source.recovery_point,
-            field_value(flag::AT, source.recovery_point),
-        ),
+    let subject = match proposal.moment {
+        Some(_) => "the newest matching deletion or change was at",
+        None => "the newest recovery point with an object that the cluster lacks is",
     };
     if !proposal.plan.has_missing_objects() || time::now().duration_since(time) <= DEFAULT_LOOKBACK
     {

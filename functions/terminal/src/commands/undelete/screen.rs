@@ -292,8 +292,8 @@ impl UndeleteRenderer<'_> {
         screen.paragraph(text![
             "The data on these volumes is at risk, because their reclaim policy is Delete: ",
             printable::list(volumes),
-            ". Their disks are deleted as soon as their claims are gone. Before anything else, set \
-             the policy to Retain: ",
+            ". Without their claims, the disks can be deleted at any moment. Before anything else, \
+             set the policy to Retain: ",
             self.kubectl(arguments)
         ]);
     }

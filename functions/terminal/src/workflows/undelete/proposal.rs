@@ -98,7 +98,7 @@ impl UndeleteProposal {
     }
 
     /// Adds warnings, skipping duplicates.
-    pub(super) fn add_warnings(&mut self, warnings: impl IntoIterator<Item = Warning>) {
+    pub(crate) fn add_warnings(&mut self, warnings: impl IntoIterator<Item = Warning>) {
         for warning in warnings {
             if !self.source_warnings.contains(&warning) {
                 self.source_warnings.push(warning);

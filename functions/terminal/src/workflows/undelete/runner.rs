@@ -78,6 +78,10 @@ impl<'a> UndeleteRunner<'a> {
         })
     }
 
+    pub(crate) fn has_fresh_point(&self) -> bool {
+        self.options.is_fresh_snapshot
+    }
+
     pub(super) fn overwrites(&self) -> bool {
         self.options.overwrite
     }

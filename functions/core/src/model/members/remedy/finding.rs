@@ -121,7 +121,8 @@ impl MembershipHealth<'_> {
                 ),
                 ", although enough volumes are \
                  attached and intact. Do not restore, which would bring back the same files. Read \
-                 `/var/log/etcd.log` and `/var/log/kube-apiserver.log` on the control-plane nodes"
+                 `/var/log/etcd*.log` and `/var/log/kube-apiserver.log` as root on the \
+                 control-plane nodes"
             ],
             ClusterFinding::UnverifiedVolumes => unverified_volumes_advice(&self.etcd_cluster),
         }

@@ -6,8 +6,8 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
 
 use crate::model::ec2::ids::MemberRef;
-use crate::model::volume_plan::encryption::AWS_MANAGED_KEY;
 use crate::model::volume_plan::encryption::comparable_key;
+use crate::model::volume_plan::encryption::customer_key;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::model::volume_plan::source::RestoreSources;
 
@@ -120,12 +120,6 @@ fn becomes_encrypted(member: &MemberRestorePlan) -> bool {
         .as_ref()
         .is_some_and(|old| !old.is_encrypted);
     was_unencrypted && member.new.settings.encrypted
-}
-
-/// Ignores the AWS managed key, which every role in the account can use
-/// (kubernetes/kubernetes#62171).
-fn customer_key(key: Option<&str>) -> Option<&str> {
-    key.filter(|key| !key.ends_with(AWS_MANAGED_KEY))
 }
 
 fn becomes_unencrypted(member: &MemberRestorePlan) -> bool {

@@ -30,7 +30,7 @@ const EC2_CASES: &[ErrorCodeCase] = &[
         "CreateSnapshot",
         "SnapshotCreationPerVolumeRateExceeded",
         400,
-        AwsErrorKind::VolumeAtLimit,
+        AwsErrorKind::SnapshotTooSoon,
     ),
     (
         "CreateSnapshot",
