@@ -99,7 +99,11 @@ impl Summary {
                     .filter(|it| !it.offers_deletion());
                 summary = summary.with_advice(&Text::from_steps(advice));
             }
-            summary = summary.with_sentence("`etcd_clusters` has all steps.");
+            summary = summary.with_sentence(if most_urgent.need == Need::Nothing {
+                "A restore or an undo may have steps left, which `etcd_clusters` has."
+            } else {
+                "`etcd_clusters` has all steps."
+            });
         }
         summary = summary.with_left_behind(all);
         let mut needing_action = 0;
@@ -157,7 +161,7 @@ impl Summary {
             {
                 sentence.push_str(
                     "send the event under `recover` to the `recover` function (requires \
-                     `Recover=on`)",
+                     `Recover=on` and `Store`)",
                 );
             } else {
                 sentence.push_str(span.as_str());

@@ -69,6 +69,7 @@ impl LambdaHandler for BackupService {
             self.validate(EVENT_PARSER.parse(event)?, run)
         };
         let request = request.map_err(OperationError::invalid)?;
+        let is_pinned = matches!(&request, BackupRequest::Backup(backup) if backup.keep);
         let result = self.run(request, run).await;
         if let Some(config_warning) = config_warning {
             return Err(ignored_setting_error(result, config_warning));
@@ -82,6 +83,9 @@ impl LambdaHandler for BackupService {
             Response::Data(data) => response_json(data),
         };
         let mut summary = summary::backup::summarize(&result);
+        if is_pinned {
+            summary = summary::backup::with_pin(summary, &result);
+        }
         if matches!(&result, Response::Backup(backup) if backup.recovery_points.is_empty()) {
             summary = summary::with_searched_region(summary, self.ec2.region());
         }

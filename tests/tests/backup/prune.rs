@@ -128,6 +128,7 @@ async fn rejected_deletion_warns_but_missing_snapshot_does_not() {
     let reason = [
         &snapshots[0].id,
         "was not deleted: DeleteSnapshot: InvalidSnapshot.InUse",
+        "Fast Snapshot Restore",
         "etcd-backup/keep",
     ];
     assert!(has_warning(&result, "DeletionRefused", &reason), "{result}");

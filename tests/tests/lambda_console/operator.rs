@@ -24,7 +24,7 @@ pub(super) struct Invocation {
 }
 
 impl Invocation {
-    fn plan(event: Value) -> Self {
+    pub(super) fn plan(event: Value) -> Self {
         Self {
             function: "plan".to_owned(),
             event,

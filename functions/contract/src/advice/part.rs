@@ -251,7 +251,8 @@ impl fmt::Display for Remedy {
             ),
             Self::Recover(command) => write!(
                 f,
-                "send {} to the `recover` function (requires `Recover=on`), or run `{command}`",
+                "send {} to the `recover` function (requires `Recover=on` and `Store`), or run \
+                 `{command}`",
                 InlineJson(command)
             ),
             Self::Again(fields) if fields.0.is_empty() => f.write_str("send the same event again"),

@@ -123,11 +123,16 @@ impl ListResult {
     pub fn copies_suggestion(&self) -> Option<&Text> {
         let advice = self.suggestion.as_ref()?;
         let region = match advice.requests().next()? {
-            // Only that choice is suggested without any data.
+            // That choice is suggested without any data, as is a healthy cluster's rollback.
             Request::Restore(event)
                 if event.recovery_point.is_none() && event.snapshots.is_none() =>
             {
-                return Some(advice);
+                let is_healthy = self
+                    .etcd_clusters
+                    .first()
+                    .is_some_and(|it| !it.need.is_urgent());
+                let is_rehearsal = is_healthy && self.copies.is_empty() && !advice.is_question();
+                return Some(advice).filter(|_| !is_rehearsal);
             }
             Request::Restore(event) => event.source_region.as_ref()?,
             Request::Verify(event) => event.source_region.as_ref()?,

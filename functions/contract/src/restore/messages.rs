@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use super::StepName;
 use super::{Acceptance, Event, Mode, Outcome, RestoreResult, StepState};
 use crate::advice::Request;
 use crate::advice::{Remedy, Text};
@@ -158,6 +159,14 @@ impl RestoreResult {
 
     fn is_refused_for(&self, kinds: &[RefusalKind]) -> bool {
         self.refusals.iter().any(|it| kinds.contains(&it.kind))
+    }
+
+    /// Returns whether this run has created, retired or tagged one of this etcd cluster's volumes.
+    #[must_use]
+    pub fn has_changed_volumes(&self) -> bool {
+        self.steps.iter().any(|step| {
+            step.state == StepState::Done && !matches!(step.step, StepName::Wait | StepName::Accept)
+        })
     }
 
     /// Returns the request that the steps lead up to, if any.
@@ -363,12 +372,26 @@ impl RestoreResult {
                 text!["The volumes for inspecting {etcd} are ready"],
             );
         }
+        let is_repeated = !self.parts().any(Self::has_changed_volumes);
         // The first stage's event may have been sent again after the second.
         if let Some((stage, stages)) = self.unfinished_stages().filter(|_| self.then.is_some()) {
             let is = if self.also.is_empty() { "is" } else { "are" };
+            let done = if is_repeated {
+                "was already done"
+            } else {
+                "is done"
+            };
             let text = text![
-                "Stage {stage} of {stages} is done: {etcd} {is} being restored to ",
+                "Stage {stage} of {stages} {done}: {etcd} {is} being restored to ",
                 source
+            ];
+            return (Tone::Attention, text);
+        }
+        if is_repeated {
+            let text = text![
+                "Nothing was changed: this event has already restored {etcd} to ",
+                source,
+                ". Any writes since then remain, and only a new plan discards them"
             ];
             return (Tone::Attention, text);
         }

@@ -81,7 +81,7 @@ pub struct RestoreResult {
     /// In a plan: `true` if `suggestion` advises a repair, no restore, or another region's data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub discouraged: bool,
-    /// In a plan: `true` if `apply` would not wait for a node that the steps say to stop.
+    /// In a plan: `true` if a control-plane node must stop before `apply`, which does not check that.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub nodes_running: bool,
     /// The operator's next steps, in order.

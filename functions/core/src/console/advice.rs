@@ -70,7 +70,7 @@ impl ViewContext {
             .any(|part| matches!(part, Part::Do(Remedy::Recover(_))));
         if suggests_recover && self.functions.is_some() && !self.can_recover() {
             sentences.push(text![
-                " To recover from this page, set the `Recover` stack parameter to `on` (",
+                " To recover from this page, set the stack parameters `Recover=on` and `Store` (",
                 links::ENABLE_RECOVER,
                 ")."
             ]);
@@ -135,7 +135,7 @@ impl ViewContext {
     }
 
     /// Renders a button for the request, or returns `None` if its function has no view for it.
-    fn request_button(&self, request: &Request, style: ButtonStyle) -> Option<Markup> {
+    fn request_button(&self, request: &Request, mut style: ButtonStyle) -> Option<Markup> {
         let (function, label) = match request {
             Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
             Request::Restore(event) => match event.mode? {
@@ -144,6 +144,10 @@ impl ViewContext {
                     return Some(self.call_button(ViewFunction::Plan, &payload, style, &label));
                 }
                 Mode::Apply if event.parts().iter().any(|part| part.stage > Some(1)) => {
+                    // The status leads to nothing else between two stages.
+                    if self.functions.as_ref()?.called == ViewFunction::Console {
+                        style = ButtonStyle::Primary;
+                    }
                     (ViewFunction::Restore, "Next stage")
                 }
                 Mode::Undo => (ViewFunction::Restore, "Undo"),

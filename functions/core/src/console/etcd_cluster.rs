@@ -57,7 +57,8 @@ pub fn render_etcd_cluster(
     let mut warnings = other_warnings.to_vec();
     warnings.retain(|warning| {
         let mut steps = details.health.steps.iter();
-        !steps.any(|step| step.details.contains(warning.message.as_str()))
+        !details.health.covers(warning)
+            && !steps.any(|step| step.details.contains(warning.message.as_str()))
     });
     let body = html! {
         (render_state(viewer, details))

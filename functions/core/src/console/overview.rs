@@ -45,6 +45,13 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
     let only_cluster = viewer.home[field!(console.cluster).as_str()].as_str();
     let actions =
         html! { (viewer.refresh_button(&viewer.home)) (readiness::button(viewer, only_cluster)) };
+    let mut warnings = assessment.warnings.clone();
+    warnings.retain(|warning| {
+        !matching
+            .iter()
+            .take(MAX_ROWS)
+            .any(|it| it.health.covers(warning))
+    });
     let body = html! {
         @if total > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
         @if matching.is_empty() && copied.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
@@ -58,7 +65,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
         @if copied.len() > MAX_ROWS {
             p { "The copies of " (count(copied.len() - MAX_ROWS, "more etcd cluster")) " are not shown. Find one by its name." }
         }
-        (render_warnings(viewer, &assessment.warnings))
+        (render_warnings(viewer, &warnings))
     };
     let title = match copy::headline(&copied) {
         Some(headline) if matching.is_empty() => headline,

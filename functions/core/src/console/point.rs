@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::field;
 use etcd_backup_contract::recover::{self, Recover};
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::restore::{ListedMember, ListedPoint, Mode};
 use etcd_backup_contract::verify::VerifyResult;
 use maud::{Markup, html};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::action::{ButtonStyle, etcd_cluster_event, navigation_event, point_event, to_payload};
@@ -19,6 +22,7 @@ use super::formatting::{
 use super::functions::ViewFunction;
 use super::notes::{render_untrusted_snapshots, render_warnings};
 use super::page::{notice, render_page, table};
+use super::restore::plan_again_button;
 use super::view::ViewContext;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::EtcdClusterId;
@@ -339,10 +343,21 @@ pub fn render_error(viewer: &ViewContext, reason: &Text) -> String {
         Some(_) => ButtonStyle::Normal,
         None => ButtonStyle::Primary,
     };
+    let is_apply =
+        Event::deserialize(&viewer.event).is_ok_and(|event| event.mode == Some(Mode::Apply));
+    let needs_new_plan = is_apply
+        && reason
+            .parts()
+            .any(|part| matches!(part, Part::Do(Remedy::PlanAgain(_))));
+    let button = if needs_new_plan {
+        plan_again_button(viewer)
+    } else {
+        viewer.retry_button("Try again", retry_style)
+    };
     let reason = html! { p { (viewer.render_message(&reason)) } };
     let body = html! {
         (notice(Badge::Partial, "The request was not completed:", &reason))
-        div class="actions" { (viewer.retry_button("Try again", retry_style)) }
+        div class="actions" { (button) }
     };
     render_page(
         viewer,

@@ -65,7 +65,7 @@ pub fn render_interrupted(viewer: &ViewContext, reason: &Text, result: &RestoreR
 }
 
 /// Renders the button that plans the restore of this view's apply event under a new ID.
-fn plan_again_button(viewer: &ViewContext) -> Markup {
+pub(super) fn plan_again_button(viewer: &ViewContext) -> Markup {
     let Ok(apply) = serde_json::from_value::<Event>(viewer.event.clone()) else {
         return html! {};
     };
@@ -100,6 +100,9 @@ fn render_result(viewer: &ViewContext, result: &RestoreResult, banner: &Markup) 
         (banner)
         (render_state(viewer, result))
         @if let Some(diagnosis) = result.describe_diagnosis() { p { (diagnosis) } }
+        @if result.plan_state() == PlanState::Ready && result.parts().any(|part| part.nodes_running) {
+            p { strong { "First stop the control-plane nodes that are still running." } }
+        }
         // Show warnings above the buttons, since they may be a reason not to proceed.
         (render_warnings(viewer, &result.warnings))
         @if let NextAction::Suggestion(advice) = result.next_action() {
@@ -149,6 +152,9 @@ fn title(result: &RestoreResult) -> &'static str {
     match result.outcome {
         Outcome::Planned => "Plan: restore",
         Outcome::Applied if result.then.is_some() => "Restore in progress:",
+        Outcome::Applied if !result.parts().any(RestoreResult::has_changed_volumes) => {
+            "Already restored:"
+        }
         Outcome::Applied => "Restored:",
         Outcome::Undone => "Undone:",
         Outcome::Interrupted => "Not finished:",

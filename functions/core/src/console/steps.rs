@@ -33,7 +33,8 @@ pub(super) fn render_first(
     let headline = health
         .diagnosis()
         .headline(health.etcd_cluster.cluster.as_str(), &names);
-    let is_prominent = is_most_urgent && offers_restore(health) && !viewer.can_recover();
+    let has_own_button = viewer.can_recover() && health.need == Need::Restore;
+    let is_prominent = is_most_urgent && offers_restore(health) && !has_own_button;
     html! {
         (render_headline(viewer, health, &headline))
         @if let Some(step) = health.steps.first() { div { (render_what(viewer, step, is_prominent)) } }
@@ -80,7 +81,8 @@ fn is_single_action(step: &Step) -> bool {
 
 /// Returns whether the first step is just to plan a restore or a recovery.
 fn offers_restore(health: &HealthReport) -> bool {
-    health.need == Need::Restore && health.steps.first().is_some_and(is_single_action)
+    (health.need == Need::Restore || health.explains_replaced_data())
+        && health.steps.first().is_some_and(is_single_action)
 }
 
 pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup {

@@ -48,6 +48,8 @@ pub struct RestoreObservation {
     pub existing_zones: Option<Vec<Zone>>,
     /// Warnings about resources that could not be listed or parsed.
     pub warnings: Vec<Warning>,
+    /// Whether the stack is known to lack the `recover` function.
+    pub is_recover_off: bool,
 }
 
 impl RestoreObservation {
@@ -59,6 +61,7 @@ impl RestoreObservation {
             status_checks: self.status_checks.as_ref(),
             inactive_nodes: counts_nodes.then_some(&self.inactive_nodes),
             groups: self.groups.as_deref().filter(|_| counts_nodes),
+            is_recover_off: self.is_recover_off,
             ..HealthSignals::from_volumes(&self.volumes)
         }
     }

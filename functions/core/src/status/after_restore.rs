@@ -1,4 +1,5 @@
-//! Repeats a manual restore's last steps for a day, for an operator who has lost its response.
+//! Repeats the last steps of a manual restore or undo for a day,
+//! for an operator who has lost its response.
 
 use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::humanize::format_utc;
@@ -17,8 +18,11 @@ use crate::model::restores::closing_steps::{
     import_volumes_step, recently_restored, remove_leases_step, replace_nodes_step,
     restart_external_clients_step, resume_kops_step,
 };
+use crate::model::restores::undone::{recently_undone, revert_imports_step, steps_after_start};
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
+
+const SKIP_DONE_STEPS: &str = "Skip any of the following steps that you have done since";
 
 /// Returns the steps to add to the report's. There are none while the etcd cluster needs anything
 /// but its nodes, a member or its first backup, or if a recovery has made the volumes.
@@ -36,6 +40,14 @@ pub(super) fn closing_steps(
     restored.retain(|(_, volume)| !state.is_from_recovery(&volume.id));
     let is_blocked =
         report.lost.is_some() || diagnosis.wait.is_some() || !(is_stopped || is_running);
+    let mut undone = recently_undone(diagnosis.health, now);
+    undone.retain(|member| !state.is_from_recovery(&member.withdrawn.id));
+    if let Some(undone_at) = undone.iter().map(|member| member.undone_at).max() {
+        if is_blocked {
+            return Vec::new();
+        }
+        return undo_steps(undone_at, report, diagnosis, siblings, now);
+    }
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
         return Vec::new();
     };
@@ -52,19 +64,8 @@ pub(super) fn closing_steps(
         return Vec::new();
     }
 
-    // These steps start and replace the shared nodes, and let kops create volumes.
-    let lacks_members = |other: &&&EtcdClusterDiagnosis<'_>| {
-        matches!(
-            other.need,
-            Some(Need::FinishRestore | Need::Restore | Need::Outage | Need::Rejoin)
-        )
-    };
-    if let Some(other) = siblings.iter().find(lacks_members) {
-        let id = &other.health.etcd_cluster;
-        let mut steps = vec![Step::new(text![
-            "Follow the steps for {id} first. Until it has all its members, replace a node or run \
-             kops only where they say so. This restore's last steps will then appear here"
-        ])];
+    if let Some(other) = siblings.iter().find(|other| lacks_members(other)) {
+        let mut steps = vec![wait_step(other)];
         if other.need == Some(Need::Rejoin) {
             // Replacing a member runs kops or Terraform.
             steps.insert(0, import_step(diagnosis, siblings, now));
@@ -74,12 +75,6 @@ pub(super) fn closing_steps(
 
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
     let mut steps = Vec::new();
-    if is_running && diagnosis.nodes.has_detached_restored_volume() {
-        steps.extend(check_store_step(&id.cluster, diagnosis.health.layout));
-        steps.push(Step::new(
-            "Start any control-plane node that is still stopped",
-        ));
-    }
     let mut all: Vec<_> = siblings
         .iter()
         .chain([&diagnosis])
@@ -94,7 +89,7 @@ pub(super) fn closing_steps(
     steps.push(Step::new(text![
         "The volumes were restored at ",
         format_utc(created),
-        ". Skip any of the following steps that you have done since. ",
+        ". {SKIP_DONE_STEPS}. ",
         check_etcd(etcdctl, &started)
     ]));
     if restored.len() >= quorum(report.member_count) {
@@ -108,6 +103,79 @@ pub(super) fn closing_steps(
     steps.push(import_step(diagnosis, siblings, now));
     steps.push(resume_kops_step(&id.cluster, &[].into()));
     steps
+}
+
+fn undo_steps(
+    undone_at: Timestamp,
+    report: &HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    siblings: &[&EtcdClusterDiagnosis<'_>],
+    now: Timestamp,
+) -> Vec<Step> {
+    if let Some(other) = siblings.iter().find(|other| lacks_members(other)) {
+        return vec![wait_step(other)];
+    }
+    let mut all: Vec<_> = siblings
+        .iter()
+        .chain([&diagnosis])
+        .map(|it| it.health)
+        .collect();
+    all.sort_by_key(|health| health.etcd_cluster.main_first());
+    let (mut started, mut members) = (Vec::new(), Vec::new());
+    for health in all {
+        let undone = recently_undone(health, now);
+        if !undone.is_empty() {
+            // No backup shows how far the old volumes had got.
+            started.push(StartedMembers::with_volumes(health, &[]));
+        }
+        members.extend(undone);
+    }
+    let revert_imports =
+        revert_imports_step(members.iter().map(|it| (&it.member_ref, Some(&it.old.id))));
+    let cluster = &report.etcd_cluster.cluster;
+    let mut steps = steps_after_start(cluster, report.etcdctl, &started, revert_imports);
+    steps[0].what = text![
+        "A restore was undone at ",
+        format_utc(undone_at),
+        ". {SKIP_DONE_STEPS}. ",
+        &steps[0].what
+    ];
+    steps.into()
+}
+
+/// The closing steps start and replace the shared nodes, and let kops create volumes.
+pub(super) fn lacks_members(other: &EtcdClusterDiagnosis<'_>) -> bool {
+    matches!(
+        other.need,
+        Some(Need::FinishRestore | Need::Restore | Need::Outage | Need::Rejoin)
+    )
+}
+
+fn wait_step(other: &EtcdClusterDiagnosis<'_>) -> Step {
+    let id = &other.health.etcd_cluster;
+    Step::new(text![
+        "Follow the steps for {id} first. Until it has all its members, replace a node or run kops \
+         only where they say so. The remaining steps will then appear here"
+    ])
+}
+
+/// Returns the steps that come before any node starts on the restored or the old volumes.
+pub(super) fn steps_before_start(
+    report: &HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+) -> Vec<Step> {
+    let health = diagnosis.health;
+    if health.detached().is_empty() && !diagnosis.nodes.has_detached_restored_volume() {
+        return Vec::new();
+    }
+    let store_check = check_store_step(&health.etcd_cluster.cluster, health.layout);
+    if report.need.is_urgent() {
+        // The repair has the commands, and for restored volumes also the check.
+        let lacks_check = !diagnosis.nodes.has_detached_restored_volume();
+        return Vec::from_iter(store_check.filter(|_| lacks_check));
+    }
+    let start = Step::new("Start any control-plane node that is still stopped");
+    store_check.into_iter().chain([start]).collect()
 }
 
 /// Terraform must know the new volumes of all etcd clusters before it runs again.

@@ -23,6 +23,7 @@ use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::inventory::list::listed_point;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
+use crate::model::lineage::late_undo::late_undo_warnings;
 use crate::model::members::MembershipHealth;
 use crate::model::point::retention::KeepReason;
 use crate::model::settings::BackupSettings;
@@ -176,12 +177,14 @@ fn warnings(
     let snapshots = &listing.snapshots;
     let mut warnings = listing.parse_warnings.clone();
     warnings.extend(NotFoundHints::from_snapshots(snapshots).warnings(scope, &with_points));
+    let mut late_undos = Vec::new();
     for state in states {
         warnings.extend(state.replaced_data_warning());
-        let undos = state.lineage().late_undos();
-        warnings.extend(undos.iter().map(|undo| undo.warning(&state.etcd_cluster)));
+        let undos = state.lineage().late_undos().into_iter();
+        late_undos.extend(undos.map(|undo| (&state.etcd_cluster, undo)));
         warnings.extend(state.leftover_warning());
     }
+    warnings.extend(late_undo_warnings(&late_undos));
     warnings.extend(snapshots.untrusted_warnings(|etcd_cluster| scope.contains(etcd_cluster)));
     warnings.extend(listing.locks_warning());
     warnings.extend(listing.status_checks.warning());

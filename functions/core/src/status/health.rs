@@ -9,7 +9,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::merge_warnings;
 use jiff::{SignedDuration, Timestamp};
 
-use super::after_restore::closing_steps;
+use super::after_restore::{closing_steps, lacks_members, steps_before_start};
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
@@ -37,6 +37,7 @@ use crate::model::point::removal;
 use crate::model::point::symptom::latest_inspected_snapshot;
 use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::finished::{FinishedRecovery, last_finished_recovery};
+use crate::model::restores::undone::recently_undone;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 
@@ -77,9 +78,10 @@ impl<'a> HealthAssessor<'a> {
         }
     }
 
-    /// Treats the Auto Scaling groups as unknown, for a listing that did not request them.
-    pub(super) fn without_groups(mut self) -> Self {
-        self.signals.groups = None;
+    /// Treats the Auto Scaling groups as unknown if the listing has none, for one that may not have
+    /// requested them.
+    pub(super) fn with_optional_groups(mut self) -> Self {
+        self.signals.groups = self.signals.groups.filter(|groups| !groups.is_empty());
         self
     }
 
@@ -140,6 +142,9 @@ impl<'a> HealthAssessor<'a> {
             let obstacles =
                 StageObstacles::find(&on_nodes, state, &self.restores, backups, self.now);
             report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, &obstacles);
+            let wiped = siblings
+                .iter()
+                .find(|(other, _)| other.lineage().has_fresh_wipe());
             let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
             let closing = closing_steps(&report, state, diagnosis, &siblings, backups, self.now);
             report.has_closing_steps = !closing.is_empty();
@@ -151,6 +156,16 @@ impl<'a> HealthAssessor<'a> {
                 _ => 0,
             };
             report.steps.splice(index..index, closing);
+            let is_held =
+                report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
+            if report.has_closing_steps && !is_held {
+                report
+                    .steps
+                    .splice(0..0, steps_before_start(&report, diagnosis));
+            }
+            if let Some((wiped, _)) = wiped {
+                hold_nodes(&mut report, diagnosis, &wiped.etcd_cluster);
+            }
             if let Some(step) = self.left_out_step(&on_nodes) {
                 report.steps.insert(0, step);
             }
@@ -165,11 +180,12 @@ impl<'a> HealthAssessor<'a> {
         &self,
         on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
     ) -> Option<Step> {
-        let intact = on_nodes.iter().filter(|(_, diagnosis)| {
+        let intact = on_nodes.iter().filter(|(state, diagnosis)| {
             !matches!(
                 diagnosis.need,
                 Some(Need::FinishRestore | Need::Restore | Need::Deleted)
-            )
+            ) && !state.lineage().has_fresh_wipe()
+                && recently_undone(diagnosis.health, self.now).is_empty()
         });
         let intact = intact.map(|(state, _)| &state.etcd_cluster);
         let mut states = on_nodes.iter().map(|(state, _)| state);
@@ -236,13 +252,14 @@ impl<'a> HealthAssessor<'a> {
         let last_recovery = self.last_recovery(state);
         let finished = self.restores.finished(state, last_recovery.as_ref());
         let migration = self.migrations.get(&state.etcd_cluster);
-        let replaced_data = state.replaced_data_warning();
+        let replacement = state.lineage().unaccepted_replacement();
+        let replaced_data = replacement.map(|it| it.explanation(&state.etcd_cluster));
         let damage = latest_damage(state);
         let symptoms = Symptoms {
             has_member_problem,
             diagnosed: diagnosis.need,
             migration,
-            replaced_data: replaced_data.as_ref().map(|warning| &warning.message),
+            replaced_data: replaced_data.as_ref(),
             damage: damage.as_ref(),
         };
         let need = super::need::most_urgent_need(state, &symptoms, self.period, self.now);
@@ -336,6 +353,22 @@ impl<'a> HealthAssessor<'a> {
             let age = self.now.duration_since(newest.slot.time());
             newest.state() == PointState::Pending && age < SNAPSHOT_COPY_TIMEOUT
         })
+    }
+}
+
+/// Keeps stopped nodes from starting beside another etcd cluster whose data was just replaced.
+fn hold_nodes(
+    report: &mut HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    wiped: &EtcdClusterId,
+) {
+    let is_stopped = matches!(report.need, Need::Start | Need::Attach)
+        || (report.has_closing_steps && !diagnosis.health.detached().is_empty());
+    if is_stopped && !report.has_fresh_wipe {
+        report.steps = vec![Step::new(text![
+            "Do not start any node until {wiped} is restored, or you have accepted its new data"
+        ])];
+        report.urgency.is_waiting = true;
     }
 }
 

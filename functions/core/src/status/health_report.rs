@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::status::{FindingKind, Need};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::restores::UnfinishedRestore;
@@ -50,7 +51,7 @@ pub struct HealthReport {
     pub faults: Vec<HealthFault>,
     /// The steps to repair the members, if that is the most urgent action.
     pub(super) repair: Vec<Text>,
-    /// The warning about replaced data, if the repair would only bring back the new etcd.
+    /// The explanation of replaced data, if the repair would only bring back the new etcd.
     pub(super) replaced_before_repair: Option<Text>,
     /// Whether that new etcd has run for less than a day.
     pub(super) has_fresh_wipe: bool,
@@ -113,6 +114,25 @@ impl HealthReport {
             need: self.need,
             finding: self.finding,
         }
+    }
+
+    /// Returns whether the first step is about replaced data, and offers its restore.
+    pub(crate) fn explains_replaced_data(&self) -> bool {
+        let details = self.steps.first().map(|step| &step.details);
+        let mut explanations = self
+            .explanation
+            .iter()
+            .filter(|_| self.need == Need::Compare)
+            .chain(&self.replaced_before_repair);
+        explanations.any(|it| details.is_some_and(|details| details.contains(it.as_str())))
+    }
+
+    /// Returns whether the steps already say what this warning does.
+    pub(crate) fn covers(&self, warning: &Warning) -> bool {
+        let id = &self.etcd_cluster;
+        let is_own = warning.cluster.as_deref() == Some(id.cluster.as_str())
+            && warning.etcd_cluster.as_deref() == Some(id.name.as_str());
+        is_own && warning.kind == WarningType::DataReplaced && self.explains_replaced_data()
     }
 
     pub(crate) fn headline(&self) -> String {

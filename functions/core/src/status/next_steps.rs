@@ -9,8 +9,10 @@ use jiff::Timestamp;
 use super::health_report::HealthReport;
 use super::restore_offer::RestoreOffer;
 use super::restores::RestoreIndex;
+use crate::model::ec2::ids::Zone;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::members::MembershipHealth;
 use crate::model::members::confirm_fix_step;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::advice::{
@@ -18,6 +20,7 @@ use crate::model::point::advice::{
 };
 use crate::model::restores::checks::{StartedMembers, check_members};
 use crate::model::restores::closing_steps::recently_restored;
+use crate::model::restores::node_steps::{START_TOGETHER_TEXT, start_nodes_step};
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
@@ -30,6 +33,8 @@ pub(super) struct StageObstacles<'a> {
     /// The members that must be healthy first.
     first_stages: Vec<StartedMembers>,
     store_check: Option<Step>,
+    /// The step that starts the nodes, if their groups are known to be at 0.
+    start: Option<Step>,
 }
 
 impl<'a> StageObstacles<'a> {
@@ -61,10 +66,35 @@ impl<'a> StageObstacles<'a> {
         Self {
             first_stages: first_stages.filter(|it| !it.members.is_empty()).collect(),
             store_check: check_store_step(&own.etcd_cluster.cluster, own.health.layout),
+            start: start_stopped_groups(&own.health),
             unready: unready.map(|(state, _)| &state.etcd_cluster),
             start_over: restores.start_over_step(own, replaced.map(|state| &state.etcd_cluster)),
         }
     }
+}
+
+fn start_stopped_groups(health: &MembershipHealth<'_>) -> Option<Step> {
+    let mut stopped: Vec<_> = health.signals.groups?.iter().collect();
+    stopped.retain(|group| {
+        group.is_control_plane(&health.etcd_cluster.cluster)
+            && group.runs_etcd()
+            && group.size.desired == 0
+            // A restore that leaves out a zone must not start its node.
+            && group.zones.iter().any(|zone| has_restored_volume(health, zone))
+    });
+    let instruction = text!["Start the control-plane nodes {START_TOGETHER_TEXT}"];
+    let names = stopped.iter().map(|group| group.name.as_str());
+    (!stopped.is_empty()).then(|| start_nodes_step(instruction, names, &[]))
+}
+
+fn has_restored_volume(health: &MembershipHealth<'_>, zone: &Zone) -> bool {
+    let current = health.member_list.volumes.iter().map(|(_, volume)| *volume);
+    let waiting = health.signals.volumes.iter().filter(|volume| {
+        volume
+            .target_member()
+            .is_some_and(|(member, _)| member.etcd_cluster == health.etcd_cluster)
+    });
+    current.chain(waiting).any(|volume| volume.zone == *zone)
 }
 
 /// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
@@ -83,16 +113,16 @@ pub(super) fn next_steps(
     };
     // A repair's steps say that the data is intact, and advise against a restore.
     if health.has_fresh_wipe {
-        let decide = Step::new(
+        let decide = offer.plan_step(
             "etcd's data was replaced, and no repair brings it back. Unless that was intended, \
-             restore the last recovery point before the change",
+             start no node, and restore the last recovery point before the change",
         );
         return vec![decide.with_details(text![
             "If you accept the new data, the steps of the repair appear here. Details: ",
             warning
         ])];
     }
-    let decide = Step::new(
+    let decide = offer.plan_step(
         "etcd's data was replaced more than a day ago. The other steps keep the new data. Skip \
          them if you want the earlier data",
     );
@@ -140,10 +170,14 @@ fn steps_for_need(
             None => vec![verify_step(&health.etcd_cluster)],
         },
         Need::Migrate => with_details("Migrate the recovery points from version 0.1"),
-        Need::Compare => with_details(
-            "If the replacement was intended, accept the new data. Otherwise restore the last recovery point \
-             before the change",
-        ),
+        Need::Compare => {
+            let step = offer
+                .plan_step("Unless the replacement was intended, restore the data from before it");
+            vec![step.with_details(text![
+                "Details: ",
+                health.explanation.clone().unwrap_or_default()
+            ])]
+        }
         Need::Recount => {
             with_details("Find out why its snapshots are ignored before you restore one")
         }
@@ -174,11 +208,20 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
             before.push(text!["Do not start any node until {other} is restored"]);
         }
         before.extend(obstacles.store_check.iter().map(Step::full_text));
-        before.push("Start any node that is stopped".into());
+        before.push(match &obstacles.start {
+            Some(step) => step.full_text(),
+            None => "Start any node that is stopped".into(),
+        });
         before.push(check_members(health.etcdctl, &obstacles.first_stages));
         let advice = restore.next.clone().advice(restore.waiting.keys(), before);
         let details = text!["Restore {id} is not finished: ", advice];
-        steps.push(Step::new("Finish the restore, or undo it").with_details(details));
+        let may_start = obstacles.unready.is_none() && restore.next.second_stage.is_some();
+        let what = if may_start && obstacles.start.is_some() {
+            "The nodes are stopped. Follow the steps to start the nodes and finish the restore, or undo it"
+        } else {
+            "Finish the restore, or undo it"
+        };
+        steps.push(Step::new(what).with_details(details));
     }
     for restore in &health.finished {
         if restore.is_undo_started {

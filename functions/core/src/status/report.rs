@@ -23,7 +23,7 @@ pub fn list_statuses(
     period: SlotInterval,
     now: Timestamp,
 ) -> Vec<EtcdClusterStatus> {
-    let assessor = HealthAssessor::new(listing, scope, period, now).without_groups();
+    let assessor = HealthAssessor::new(listing, scope, period, now).with_optional_groups();
     let states = assessor.states();
     statuses(assessor.assess_all(&states))
 }

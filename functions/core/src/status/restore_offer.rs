@@ -58,6 +58,12 @@ impl RestoreOffer {
         }
     }
 
+    /// Returns the step that says this, and then offers the plan.
+    pub(super) fn plan_step(&self, advice: &str) -> Step {
+        let plan = text!["To plan a restore, ", Remedy::send(self.plan.clone())];
+        Step::new(Text::from_steps([advice.into(), plan]))
+    }
+
     pub(super) fn step(&self, health: &HealthReport) -> Step {
         let recover = commands::recover(&health.etcd_cluster.cluster);
         let accept_deletion = health
@@ -67,8 +73,7 @@ impl RestoreOffer {
         // Do not print the accept-deletion command last, because it silences the alarm.
         let details = |other: Text| Text::from_steps(accept_deletion.into_iter().chain([other]));
         if self.is_recover_off && !self.may_recovery_keep_more {
-            let plan = text!["To plan a restore, ", Remedy::send(self.plan.clone())];
-            let step = Step::new(Text::from_steps([PAUSE_KOPS.into(), plan]));
+            let step = self.plan_step(PAUSE_KOPS);
             return step.with_details(details(text!["To automate the restore instead, ", recover]));
         }
         let mut summary = text!["{PAUSE_KOPS}. To review a recovery plan, ", recover];

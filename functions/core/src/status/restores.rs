@@ -114,9 +114,9 @@ impl<'a> RestoreIndex<'a> {
     fn plan_again(&self, restore: &InProgressRestore) -> Option<Event> {
         let id = RestoreId::parse(&restore.id).ok()?;
         let started = self.started(&restore.etcd_cluster, &id);
-        let plan = started.plan_event(&started.new_volumes(&restore.etcd_cluster))?;
-        let has_all_volumes = plan.replace.is_some();
-        (has_all_volumes || !id.is_expired(self.now)).then(|| Event {
+        let new = started.new_volumes(&restore.etcd_cluster);
+        let plan = started.plan_event(&new)?;
+        (started.has_all_volumes(&new) || !id.is_expired(self.now)).then(|| Event {
             id: Some(id.to_string()),
             ..plan
         })

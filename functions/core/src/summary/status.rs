@@ -4,7 +4,9 @@ use etcd_backup_contract::advice::Step;
 use etcd_backup_contract::copy;
 use etcd_backup_contract::humanize::{count, etcd_clusters, format_utc};
 use etcd_backup_contract::point::PointState;
+use etcd_backup_contract::printable;
 use etcd_backup_contract::restore::{ListResult, Mode};
+use etcd_backup_contract::status::several_healthy_clusters;
 use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::WarningType;
@@ -41,6 +43,14 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         let copies = copy::headline(&list.copies);
         return Summary::new(copies.unwrap_or_else(|| format!("Listed {points}.")));
     };
+    if list.suggestion.is_none()
+        && let Some(clusters) = several_healthy_clusters(&list.etcd_clusters)
+    {
+        let (all, names) = (count(clusters.len(), "cluster"), printable::list(&clusters));
+        return Summary::new(format!("{all} are backed up: {names}."))
+            .with_left_behind(&list.etcd_clusters)
+            .with_sentence("To plan a restore, add `cluster` with one of those names.");
+    }
     let summary = summarize_states(most_urgent, others, list);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);
     if let Some(next_stage) = suggested_restore(details, Mode::Apply) {
@@ -68,7 +78,7 @@ fn summarize_states(
     others: &[EtcdClusterStatus],
     list: &ListResult,
 ) -> Summary {
-    if list.suggestion.is_none() || most_urgent.need != Need::Restore {
+    if list.suggestion.is_none() {
         return Summary::from_status(most_urgent, others);
     }
     let without_plan = most_urgent.next_steps.iter().map(|step| {

@@ -18,6 +18,18 @@ pub(crate) fn summarize(response: &Response) -> Summary {
     }
 }
 
+/// Adds that the run's recovery point is pinned, if it has taken one.
+pub(crate) fn with_pin(summary: Summary, response: &Response) -> Summary {
+    match response {
+        Response::Backup(result)
+            if result.outcome != Outcome::Planned && !result.recovery_points.is_empty() =>
+        {
+            summary.with_sentence("The point is pinned, so it is never pruned.")
+        }
+        _ => summary,
+    }
+}
+
 fn summarize_backup(result: &BackupResult) -> Summary {
     let snapshots = result.count_members(Action::Created) + result.count_members(Action::Existing);
     let summary = if snapshots == 0 {

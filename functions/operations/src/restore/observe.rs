@@ -20,6 +20,7 @@ use super::error::listing_error;
 use crate::OperationError;
 use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::ec2::{Ec2Client, optional_lookup};
+use crate::aws::error::AwsError;
 use crate::aws::time;
 use crate::status::list_groups;
 
@@ -75,14 +76,9 @@ pub(crate) async fn add_node_health(
         Box::pin(ec2.status_checks(&first.volumes, running.map(|node| &node.instance)))
     );
     first.warnings.extend(checks.warning());
-    if let Err(error) = &groups {
-        let message = format!(
-            "the Auto Scaling groups could not be read, so a stopped node would go unnoticed: \
-             {error}"
-        );
-        let warning = Warning::new(WarningType::AnswerIncomplete, message);
-        first.warnings.push(warning);
-    }
+    first
+        .warnings
+        .extend(groups.as_ref().err().map(groups_warning));
     for observed in parts {
         observed.groups = groups.as_ref().ok().cloned();
         observed.status_checks = Some(checks.clone());
@@ -92,6 +88,13 @@ pub(crate) async fn add_node_health(
             observed.zones = available_zones(ec2).await;
         }
     }
+}
+
+fn groups_warning(error: &AwsError) -> Warning {
+    let message = format!(
+        "the Auto Scaling groups could not be read, so a stopped node would go unnoticed: {error}"
+    );
+    Warning::new(WarningType::AnswerIncomplete, message)
 }
 
 /// Looks up the snapshots that the request names. Only if their tags and the request leave gaps,
@@ -241,7 +244,10 @@ pub(crate) struct ListObservation {
 }
 
 /// Lists the snapshots and volumes needed for the `list` mode.
-pub(crate) async fn for_list(ec2: &Ec2Client) -> Result<ListObservation, OperationError> {
+pub(crate) async fn for_list(
+    ec2: &Ec2Client,
+    auto_scaling: &AutoScalingClient,
+) -> Result<ListObservation, OperationError> {
     let volumes = async { ec2.etcd_and_retired_volumes(&ec2.permit().await).await };
     let (snapshots, volumes) = tokio::join!(Box::pin(ec2.etcd_snapshots()), volumes);
     let (snapshots, parse_warnings) = snapshots.map_err(listing_error)?;
@@ -265,6 +271,12 @@ pub(crate) async fn for_list(ec2: &Ec2Client) -> Result<ListObservation, Operati
             observed
                 .parse_warnings
                 .push(Warning::new(WarningType::AnswerIncomplete, message));
+        }
+    }
+    if observed.has_detached_member() {
+        match Box::pin(list_groups(auto_scaling)).await {
+            Ok(groups) => observed.groups = groups,
+            Err(error) => observed.parse_warnings.push(groups_warning(&error)),
         }
     }
     Ok(ListObservation {

@@ -117,7 +117,10 @@ impl RestoreRunner<'_> {
             mut observed,
             has_volumes,
         } = self
-            .with_deadline(Box::pin(observe::for_list(&self.restore.ec2)))
+            .with_deadline(Box::pin(observe::for_list(
+                &self.restore.ec2,
+                &self.restore.auto_scaling,
+            )))
             .await?;
         let config = &self.restore.config;
         observed.is_recover_off = config.is_recover_off;
@@ -204,6 +207,9 @@ impl RestoreRunner<'_> {
         let mut observed = self
             .with_deadline(try_join_all(requests().map(observe)))
             .await?;
+        for part in &mut observed {
+            part.is_recover_off = self.restore.config.is_recover_off;
+        }
         if let Some((request, first)) = requests().zip(&observed).next()
             && request.apply.is_none()
             && request.cut_over
@@ -382,7 +388,9 @@ impl RestoreRunner<'_> {
         metric: Metric,
         notification: DetailType,
     ) -> RestoreResult {
-        let written = self.run.sink.totals(&[(metric, 1.0)]);
+        // The notification is repeated, because the run that made the change may have died before it.
+        let count = f64::from(u8::from(result.has_changed_volumes()));
+        let written = self.run.sink.totals(&[(metric, count)]);
         let detail = truncated_json(&DocsBaseUrl::from_env().json(&result), MAX_DETAIL_BYTES);
         let published = self
             .restore

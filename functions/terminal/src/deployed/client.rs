@@ -189,7 +189,8 @@ fn missing_function_message(name: &str) -> String {
              Otherwise "
         }
         Some("recover") => {
-            "it is deployed only with the Recover=on stack parameter. Set that, or omit --invoke. \
+            "it is deployed only with the Recover=on stack parameter. Set that and Store, or omit \
+             --invoke. \
              Otherwise "
         }
         Some("export") => {

@@ -1,7 +1,9 @@
 //! Everyday restores on the default stack, recorded as snapshots so that they can be read from start
 //! to end.
 
+mod closed_tab;
 mod dashboard;
 mod journey;
 mod masks;
+mod second_looks;
 mod test_tab;

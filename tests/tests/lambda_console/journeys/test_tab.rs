@@ -34,8 +34,20 @@ pub(super) async fn total_loss(account: &LocalAccount) -> (Journey<'_>, String) 
     (journey, snapshot)
 }
 
+/// Starts one node without etcd-manager, backs it up and deletes its volume. Returns the snapshot.
+pub(super) async fn protokube_loss(account: &LocalAccount) -> (Journey<'_>, String) {
+    let kops = KopsCluster::builder(CLUSTER).single_node().etcd(["main"]);
+    let kops = kops.create(account).await;
+    let plane = kops.start_with_disks(|_| DiskFixture::load("clean-3.4"));
+    let mut journey = Journey::start(account, plane.await).await;
+    let snapshot = journey.scheduled_backup().await.remove(0);
+    journey.plane.destroy_volumes("main", &["a"]).await;
+    journey.note("The only etcd volume of an old cluster is deleted.");
+    (journey, snapshot)
+}
+
 /// Starts one node, whose etcd clusters are both wiped after a backup.
-async fn wipe(account: &LocalAccount) -> Journey<'_> {
+pub(super) async fn wipe(account: &LocalAccount) -> Journey<'_> {
     let kops = KopsCluster::builder(CLUSTER).single_node().create(account);
     let plane = kops
         .await
@@ -134,13 +146,7 @@ async fn total_loss_from_a_snapshot_id() {
 #[tokio::test]
 async fn protokube_volume_from_its_snapshot_id() {
     let account = LocalAws::account();
-    let kops = KopsCluster::builder(CLUSTER).single_node().etcd(["main"]);
-    let kops = kops.create(&account).await;
-    let plane = kops.start_with_disks(|_| DiskFixture::load("clean-3.4"));
-    let mut journey = Journey::start(&account, plane.await).await;
-    let snapshot = journey.scheduled_backup().await.remove(0);
-    journey.plane.destroy_volumes("main", &["a"]).await;
-    journey.note("The only etcd volume of an old cluster is deleted.");
+    let (mut journey, snapshot) = protokube_loss(&account).await;
     journey.stop_nodes().await;
 
     let planned = journey
@@ -164,7 +170,7 @@ async fn wipe_from_the_alarm() {
         message.as_str().unwrap()
     ));
 
-    let suggested = events_with(message, "recovery_point").remove(0);
+    let suggested = events_with(message, "mode").remove(0);
     let planned = journey.send("plan", &suggested).await;
     journey.follow_to_end(planned).await;
 

@@ -134,14 +134,10 @@ fn lost_member_offers_replacement_and_lost_quorum_offers_recovery() {
         account.is_recover_off = true;
         for view in both_views(&viewer("light", &json!({})), &account) {
             assert!(!view.contains(&recover_arn()), "{view}");
-            assert!(view.contains(setup_link), "{view}");
+            assert_eq!(view.contains(setup_link), plan.is_some(), "{view}");
             let manual = find_button(&view, "Plan a manual restore");
             assert_eq!(manual.is_some(), plan.is_some(), "{view}");
-            assert_eq!(
-                view.contains("--replace-member"),
-                replacement.is_some(),
-                "{view}"
-            );
+            assert!(!view.contains("--replace-member"), "{view}");
         }
     }
 }

@@ -15,6 +15,7 @@ use super::listing::Ec2Listing;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
 use crate::model::lineage::LineageSources;
+use crate::model::lineage::late_undo::late_undo_warnings;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::grouping::group_points;
@@ -66,7 +67,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
     let found = points.keys().chain(standby.etcd_clusters()).collect();
     warnings.extend(hints.warnings(scope, &found));
     let copied_points = CopiedPoints::by_etcd_cluster(&scheduled_copies);
-    let mut recovery_points = Vec::new();
+    let (mut recovery_points, mut late_undos) = (Vec::new(), Vec::new());
     for (etcd_cluster, points) in &points {
         let corrections = TagCorrections::from_points(points);
         let members = MemberList::from_volumes(etcd_cluster, &volumes, &corrections);
@@ -76,16 +77,17 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         let sources = LineageSources::new(&volumes, &records, copies);
         let lineage = members.lineage(points, sources);
         warnings.extend(lineage.replacement(None).map(|it| it.warning(etcd_cluster)));
-        warnings.extend(
+        late_undos.extend(
             lineage
                 .late_undos()
-                .iter()
-                .map(|it| it.warning(etcd_cluster)),
+                .into_iter()
+                .map(|undo| (etcd_cluster, undo)),
         );
         for point in points.iter().take(limit) {
             recovery_points.push(listed_point(etcd_cluster, point, max_skew, now));
         }
     }
+    warnings.extend(late_undo_warnings(&late_undos));
     let mut copies = Vec::new();
     for history in &standby.histories {
         let list = |point| listed_point(&history.etcd_cluster, point, max_skew, now);

@@ -12,6 +12,7 @@ use crate::model::ec2::node_state::InactiveNodes;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::ScalingGroup;
+use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::members::HealthSignals;
 use crate::model::recovery::unfinished::ExecutionState;
 
@@ -44,6 +45,13 @@ pub struct Ec2Listing {
 }
 
 impl Ec2Listing {
+    /// Returns whether a member's volume is detached. Only then can its node be stopped.
+    #[must_use]
+    pub fn has_detached_member(&self) -> bool {
+        let mut volumes = self.volumes.iter();
+        volumes.any(|volume| !volume.is_attached() && volume_etcd_cluster(volume).is_some())
+    }
+
     pub(crate) fn execution_for(&self, cluster: &Cluster) -> ExecutionState {
         let Some(executions) = &self.executions else {
             return ExecutionState::Unknown;
@@ -61,6 +69,7 @@ impl Ec2Listing {
             inactive_nodes: Some(&self.inactive_nodes),
             groups: self.groups_error.is_none().then_some(&self.groups),
             fresh: None,
+            is_recover_off: self.is_recover_off,
         }
     }
 

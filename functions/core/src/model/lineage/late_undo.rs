@@ -3,6 +3,7 @@
 //! Snapshots cannot tell an undo from an old volume that returns by accident, as when Terraform puts
 //! its tags back. So either is reported, and the recommendation follows the volumes in use.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Text};
@@ -12,6 +13,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
+use super::MAX_IGNORED_RUN;
 use super::branch::{LongRun, long_run};
 use super::{Branch, LineId, Lineage, Origin};
 use crate::model::ec2::ids::{EtcdClusterId, VolumeId};
@@ -193,19 +195,30 @@ impl LateUndo {
         ]
     }
 
-    fn message(&self, id: &EtcdClusterId) -> Text {
-        let LongRun { first, last } = self.left;
-        let plan = Event {
-            recovery_point: (!self.has_rival).then(|| last.to_string()),
+    /// Returns whether another etcd cluster's volumes returned after the same run. The members share
+    /// their nodes, so one replacement of those brings back all old volumes.
+    pub(crate) fn has_same_cause(&self, other: &Self) -> bool {
+        !self.has_rival
+            && !other.has_rival
+            && self.left.last.since(other.left.last).abs() <= MAX_IGNORED_RUN
+    }
+
+    /// Returns the event that plans the restore of the writes that were left behind.
+    pub(crate) fn plan_event(&self, id: &EtcdClusterId) -> Event {
+        Event {
+            recovery_point: (!self.has_rival).then(|| self.left.last.to_string()),
             replace: (self.is_intact && !self.has_rival).then_some(true),
             ..id.event(Mode::Plan)
-        };
+        }
+    }
+
+    fn message(&self, id: &EtcdClusterId, plan: Event) -> Text {
         let purpose = if self.has_rival {
             "To choose between those writes and the new etcd,"
         } else {
             "To plan the restore of those writes,"
         };
-        let first = first.readable();
+        let first = self.left.first.readable();
         let details = text![
             "{id} ran on restored volumes from {first}, and then returned to the old ones. If you \
              undid that restore, there is nothing to do. Otherwise something has tagged the old \
@@ -216,7 +229,10 @@ impl LateUndo {
     }
 
     pub(crate) fn warning(&self, id: &EtcdClusterId) -> Warning {
-        id.warning(WarningType::WritesLost, self.message(id))
+        id.warning(
+            WarningType::WritesLost,
+            self.message(id, self.plan_event(id)),
+        )
     }
 
     /// Builds the detail of the `Etcd Data Replaced` event, once a later point is verified.
@@ -226,7 +242,25 @@ impl LateUndo {
             etcd_cluster: id.name.to_string(),
             recovery_point: self.after?.time(),
             last_before: self.left.last.time(),
-            message: self.message(id),
+            message: self.message(id, self.plan_event(id)),
         })
     }
+}
+
+/// Returns a warning for each undo. Those with the same cause have one event for all.
+pub(crate) fn late_undo_warnings(undos: &[(&EtcdClusterId, LateUndo)]) -> Vec<Warning> {
+    let mut warnings = Vec::new();
+    for (id, undo) in undos {
+        let mut parts = BTreeMap::from([(id.main_first(), undo.plan_event(id))]);
+        for (other, its_undo) in undos {
+            if other.cluster == id.cluster && its_undo.has_same_cause(undo) {
+                parts
+                    .entry(other.main_first())
+                    .or_insert(its_undo.plan_event(other));
+            }
+        }
+        let plan = Event::join(parts.into_values()).unwrap_or_default();
+        warnings.push(id.warning(WarningType::WritesLost, undo.message(id, plan)));
+    }
+    warnings
 }

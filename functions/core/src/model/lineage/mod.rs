@@ -12,7 +12,7 @@ pub(crate) mod late_undo;
 pub(crate) mod regions;
 pub mod replacement;
 mod retention;
-mod switches;
+pub(crate) mod switches;
 #[cfg(test)]
 mod tests;
 mod trace;

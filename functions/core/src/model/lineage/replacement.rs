@@ -2,12 +2,13 @@
 
 use etcd_backup_contract::advice::{Precondition, Remedy, Text};
 use etcd_backup_contract::notification::DataReplaced;
-use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
+use jiff::SignedDuration;
 
 use super::{Branch, Continuity, Lineage, Origin};
-use crate::model::ec2::ids::{EtcdClusterId, Region};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::{accept_data, accept_deletion};
 use crate::model::point::retention::REPLACEMENT_RETENTION;
@@ -19,8 +20,6 @@ use crate::model::raft::RaftPosition;
 pub struct DataReplacement {
     /// The last verified point with the wanted data.
     pub before: Slot,
-    /// The region from which `before` was copied, if it is the copy that a failover restored.
-    copied_from: Option<Region>,
     /// The first verified point with the new data.
     pub after: Slot,
     /// The unverified points between `before` and `after` that may have either, newest first.
@@ -32,8 +31,8 @@ pub struct DataReplacement {
     is_on_new_volumes: bool,
     /// Whether the operator must choose between `before` and a new etcd that ran for over a day.
     has_rival: bool,
-    /// Whether a late undo has left behind later points of the wanted data than `before`.
-    has_spared_run: bool,
+    /// Whether etcd still runs on the new data.
+    is_current: bool,
     /// A description of how the new data differs from the old.
     difference: String,
 }
@@ -69,13 +68,12 @@ impl Lineage {
 
         let earlier = Branch::new(self, parent, None);
         let copy = earlier.restored_copy();
-        let mut before =
-            copy.and_then(|it| Some((it.slot, it.position.as_ref()?, Some(&it.region))));
+        let mut before = copy.and_then(|it| Some((it.slot, it.position.as_ref()?)));
         let mut unverified = Vec::new();
         for (slot, point) in earlier.points_before(after) {
             let is_wanted = earlier.continuity(slot) != Continuity::Replaced;
             if let Some(old) = point.position.as_deref().filter(|_| is_wanted) {
-                before = Some((slot, old, None));
+                before = Some((slot, old));
                 break;
             }
             let is_in_doubt = matches!(point.link, Continuity::Unproven(_));
@@ -83,16 +81,17 @@ impl Lineage {
                 unverified.push(slot);
             }
         }
-        let (before, old, copied_from) = before?;
+        let (before, old) = before?;
         Some(DataReplacement {
             before,
-            copied_from: copied_from.cloned(),
+
             after,
             unverified,
             is_accepted: self.lines[line].is_accepted,
             is_on_new_volumes,
             has_rival: Branch::new(self, line, None).rival().is_some(),
-            has_spared_run: self.spared_run.is_some(),
+
+            is_current: line == self.current_line(),
             difference: describe_differences(old, new),
         })
     }
@@ -127,8 +126,8 @@ impl DataReplacement {
         self.before < other.after && other.before < self.after
     }
 
-    /// Describes the replacement and the remedy in one paragraph.
-    fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
+    /// Describes the replacement, and what to do if it was intended or not.
+    pub(crate) fn explanation(&self, etcd_cluster: &EtcdClusterId) -> Text {
         let Self {
             before,
             after,
@@ -157,22 +156,23 @@ impl DataReplacement {
             ", follow ",
             links::EMPTY_OR_STALE_ETCD
         ]);
-        // Otherwise the plan searches for the point, or asks.
-        let is_known = !self.has_rival && !self.has_spared_run && self.unverified.is_empty();
-        // The source of a failover may have gone on, and so have a better copy.
-        let is_certain = is_known && self.copied_from.is_none();
-        let region = self.copied_from.as_ref().filter(|_| is_known);
-        let plan = Event {
-            recovery_point: is_certain.then(|| before.to_string()),
-            source_region: region.map(Region::to_string),
-            replace: (!self.has_rival).then_some(true),
-            ..etcd_cluster.event(Mode::Plan)
-        };
-        let purpose = if self.has_rival {
+        message
+    }
+
+    fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
+        let mut plan = etcd_cluster.event(Mode::Plan);
+        if !self.is_current {
+            plan.at = Some((self.after.time() - SignedDuration::from_secs(1)).to_string());
+        } else if !self.has_rival {
+            // Whatever wipes one etcd cluster usually wipes all. This plan offers all that need it.
+            plan.etcd_cluster = None;
+        }
+        let purpose = if self.has_rival && self.is_current {
             "To choose between the new data and"
         } else {
             "To plan the restore of"
         };
+        let message = self.explanation(etcd_cluster);
         text![
             message,
             ". {purpose} the last point before the change, which is kept for 30 days, ",

@@ -98,7 +98,7 @@ pub(super) fn find_switches<'a>(
 
 /// Returns when an undo took a restored volume out of use. One that still has the tags of its
 /// restore was never in use.
-fn undone_at(volume: &Volume) -> Option<Slot> {
+pub(crate) fn undone_at(volume: &Volume) -> Option<Slot> {
     match volume.role() {
         VolumeRole::Withdrawn(None) => volume.retired_at(),
         _ => None,

@@ -195,7 +195,7 @@ fn notification_describes_change_and_rollback() {
         "the data of main of k8s.example.com was replaced",
         "between 2026-11-23 01:00 UTC and 2026-11-23 04:00 UTC,",
         ": cluster id c2 instead of c1, revision 12 instead of 500.",
-        r#""recovery_point": "2026-11-23T01:00:00Z", "replace": true}"#,
+        r#"{"mode": "plan", "cluster": "k8s.example.com"}"#,
     ] {
         assert!(
             notification.message.contains(expected),

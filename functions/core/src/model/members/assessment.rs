@@ -84,6 +84,8 @@ pub(crate) struct MembershipHealth<'a> {
     pub etcdctl: EtcdctlVersion,
     /// The program that runs etcd, if the latest point's verdicts agree on it.
     pub layout: Option<Layout>,
+    /// Whether a point of this cluster, or a restored volume's source, may have intact data.
+    pub(super) has_point_with_data: bool,
     /// Empty while all members are healthy, because only repairs need it.
     pub(super) history: MembershipHistory,
     pub(super) states: BTreeMap<Member, MemberCondition>,
@@ -167,6 +169,11 @@ impl<'a> MembershipHealth<'a> {
             volumes_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
         }
         let snapshots = points.iter().flat_map(|point| &point.snapshots);
+        let has_point_with_data = snapshots.clone().any(|snapshot| !snapshot.is_corrupt())
+            || member_list
+                .volumes
+                .iter()
+                .any(|(_, volume)| volume.snapshot.is_some());
         let mut members = Self {
             etcd_cluster: etcd_cluster.clone(),
             confirmed_outage: ConfirmedOutage::detect(etcd_cluster, &member_list, signals, points),
@@ -179,6 +186,7 @@ impl<'a> MembershipHealth<'a> {
                 let snapshots = latest.snapshots.iter();
                 common_layout(snapshots.map(ManagedSnapshot::verification_for_display))
             }),
+            has_point_with_data,
             history: MembershipHistory::default(),
             states,
             stray_volumes: strays,

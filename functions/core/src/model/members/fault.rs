@@ -53,6 +53,8 @@ pub(crate) struct HealthSignals<'a> {
     pub groups: Option<&'a [ScalingGroup]>,
     /// This run's reads, or `None` if it relies on stored verdicts.
     pub fresh: Option<FreshReads<'a>>,
+    /// Whether the stack is known to lack the `recover` function.
+    pub is_recover_off: bool,
 }
 
 impl<'a> HealthSignals<'a> {
@@ -64,6 +66,7 @@ impl<'a> HealthSignals<'a> {
             inactive_nodes: None,
             groups: None,
             fresh: None,
+            is_recover_off: false,
         }
     }
 

@@ -16,7 +16,7 @@ use crate::model::members::MemberList;
 use crate::model::raft::etcdctl::EtcdctlVersion;
 
 /// No tag records which steps were done, so they are repeated for this long.
-const REPEATED_FOR: SignedDuration = SignedDuration::from_hours(24);
+pub(super) const REPEATED_FOR: SignedDuration = SignedDuration::from_hours(24);
 
 /// Returns the members' volumes whose closing steps may still be open.
 pub(crate) fn recently_restored<'a>(

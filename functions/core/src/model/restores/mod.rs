@@ -7,6 +7,8 @@ pub mod finished;
 pub mod in_progress;
 pub(crate) mod joint;
 mod left_out;
+pub(crate) mod node_steps;
 pub(crate) mod started;
+pub(crate) mod undone;
 pub mod volumes;
 mod wiped;

@@ -39,7 +39,7 @@ impl StartedRestore<'_> {
     }
 
     /// Returns the event that plans these new volumes again, unless they come from no recovery point
-    /// that still exists. It has `replace` only if no member still lacks its volume.
+    /// that still exists.
     pub(crate) fn plan_event(&self, new: &[&Volume]) -> Option<Event> {
         let sources: Vec<_> = new.iter().filter_map(|it| self.source(it)).collect();
         let first = sources.first()?;
@@ -49,11 +49,26 @@ impl StartedRestore<'_> {
             recovery_point: Some(first.slot.to_string()),
             members: is_quorum.then(|| restored.collect()),
             others: is_quorum.then(|| "empty".to_owned()),
-            replace: (is_quorum || new.len() >= first.members.len()).then_some(true),
+            replace: (self.has_all_volumes(new) || self.has_volume_from_before_plan())
+                .then_some(true),
             ..first.member_ref.etcd_cluster.event(Mode::Plan)
         };
         let settings = new.iter().filter_map(|volume| self.chosen_settings(volume));
         Some(settings.fold(plan.or(self.placement(new)), Event::or))
+    }
+
+    /// Returns whether no member still lacks its new volume.
+    pub(crate) fn has_all_volumes(&self, new: &[&Volume]) -> bool {
+        let first = new.iter().find_map(|volume| self.source(volume));
+        first.is_some_and(|first| {
+            new.len() >= first.members.len() || self.has_left_out_members(new, first)
+        })
+    }
+
+    /// The restore could not have begun beside such a volume without `replace`.
+    fn has_volume_from_before_plan(&self) -> bool {
+        let mut current = live_member_volumes(self.volumes, self.etcd_cluster);
+        current.any(|(volume, _)| volume.created < self.id.planned_at())
     }
 
     /// Returns whether the members without a new volume were never meant to get one: the cutover has

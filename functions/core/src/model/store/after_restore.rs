@@ -35,7 +35,7 @@ fn restart_command(etcd_cluster: &EtcdCluster) -> String {
     } else {
         format!("etcd-{etcd_cluster}")
     };
-    let pattern = format!("^[^ ]*/etcd-manager .*--cluster-name={name} ");
+    let pattern = format!("^/[a-z/-]*etcd-manager .*--cluster-name={name} ");
     let pattern = shell_quote(&pattern);
     format!("pid=$(pgrep -f {pattern}) && kill -KILL $pid $(pgrep -P $pid)")
 }

@@ -56,6 +56,7 @@ impl ObservedCluster {
             inactive_nodes: Some(&self.inactive_nodes),
             groups: Some(&self.groups),
             fresh: Some(self.fresh_reads()),
+            is_recover_off: false,
         }
     }
 

@@ -1,6 +1,8 @@
 //! Words the offers for one or several etcd clusters as one piece of advice, with one event.
 
+use etcd_backup_contract::advice::field_value;
 use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::field;
 use etcd_backup_contract::humanize::{etcd_clusters, format_list, format_utc};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{text, verify};
@@ -114,8 +116,14 @@ pub(super) fn describe_offers(own: &[Offer], joining: &Joining) -> Text {
         let names = names(own);
         sentences.push(text![
             "To see what a rollback of {names} would do, ",
-            Remedy::send(event)
+            Remedy::send(event.clone())
         ]);
+        if event.recovery_point.is_none() && event.snapshots.is_none() {
+            sentences.push(text![
+                "For an earlier time, add ",
+                field_value(field!(restore.at), "2h ago")
+            ]);
+        }
     } else {
         sentences.push(text!["To plan that, ", Remedy::send(event)]);
     }

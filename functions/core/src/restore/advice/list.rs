@@ -6,6 +6,7 @@ use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::humanize::time_with_age;
 use etcd_backup_contract::restore::{Event, ListResult, Mode, ResolvedRequest};
+use etcd_backup_contract::status::several_healthy_clusters;
 use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
@@ -41,6 +42,9 @@ pub fn suggest_restore(
     let standby = urgent_standby(listing, statuses, list, now);
     let (id, newest) = match &standby {
         Some(standby) => (standby.id.clone(), None),
+        None if list.source_region.is_none() && several_healthy_clusters(statuses).is_some() => {
+            return None;
+        }
         None => most_urgent(statuses)?,
     };
     let trusted = listing.snapshots.trusted.iter();
@@ -104,6 +108,13 @@ pub fn suggest_restore(
 
     if let Suggestion::Plan(offer) = &mut suggestion {
         offer.is_rehearsal = !evidence.own.needs_restore(history.copies());
+        if offer.is_rehearsal
+            && offer.event.source_region.is_none()
+            && offer.event.snapshots.is_none()
+        {
+            // Without a point, the event accepts `at`. Its plan asks for any verification.
+            (offer.event, offer.verify) = (id.event(Mode::Plan), None);
+        }
         if offer.follows_proven_wipe(&evidence.own) {
             offer.replace(true);
         }
@@ -115,6 +126,7 @@ pub fn suggest_restore(
         source_region: None,
         limit: None,
         is_applied: false,
+        late_undo: None,
         parts: &[],
     }))
 }

@@ -14,6 +14,7 @@ use super::offer::{Advisor, Offer, describe};
 use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::volume::Volume;
+use crate::model::lineage::late_undo::LateUndo;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::closing_steps::recently_restored;
@@ -32,6 +33,8 @@ pub(super) struct RestoreChoice<'a> {
     /// The time after which the others' points must have no data.
     pub limit: Option<Timestamp>,
     pub is_applied: bool,
+    /// The late undo whose writes are restored, if any.
+    pub late_undo: Option<LateUndo>,
     /// The etcd clusters that the same event restores.
     pub parts: &'a [EtcdClusterId],
 }
@@ -49,6 +52,12 @@ impl<'a> RestoreChoice<'a> {
             source_region: request.source_region.as_ref().map(ToString::to_string),
             limit: time_limit(situation, selection),
             is_applied: request.apply.is_some(),
+            late_undo: situation
+                .catalog()
+                .lineage
+                .late_undos()
+                .into_iter()
+                .find(|undo| situation.wanted.named == Some(undo.left.last.time())),
             parts: situation.parts,
         }
     }
@@ -155,7 +164,17 @@ impl OtherEtcdClusters {
             }
             let is_lost = (other.needs_restore(copies) && !keeps_rival)
                 || (others.is_copied && (other.has_never_run() || is_undecided));
-            if is_lost && is_part {
+            let undone_too = choice.late_undo.and_then(|own| {
+                let mut undos = other.catalog.lineage.late_undos().into_iter();
+                undos.find(|undo| undo.has_same_cause(&own))
+            });
+            if let Some(undo) = undone_too.filter(|_| !is_part) {
+                others.lost.push(LostEtcdCluster {
+                    name: id.name.clone(),
+                    diagnosis: None,
+                    plan: NextPlan::Joinable(Offer::new(id, undo.plan_event(id))),
+                });
+            } else if is_lost && is_part {
                 others.has_lost_part = true;
             } else if is_lost {
                 others.lost.push(LostEtcdCluster {
@@ -173,7 +192,7 @@ impl OtherEtcdClusters {
         others
     }
 
-    fn joining(&self) -> Joining {
+    pub(super) fn joining(&self) -> Joining {
         let offers = self.lost.iter().filter_map(|lost| match &lost.plan {
             NextPlan::Joinable(offer) => Some(offer.clone()),
             NextPlan::Separate(_) | NextPlan::Impossible => None,

@@ -77,6 +77,12 @@ pub(super) fn describe(
             ]);
         }
     }
+    if selection
+        .slot
+        .is_some_and(|slot| Some(slot) <= catalog.earlier_cluster)
+    {
+        sentences.push("That point is of an earlier cluster with this name".into());
+    }
     sentences.extend(describe_wanted(situation, selection, time));
     if situation.request.apply.is_none() && selection.slot.is_some() {
         sentences.extend(describe_lost_restore(situation));

@@ -155,6 +155,22 @@ fn plan_part(
     }
 }
 
+fn drop_misleading_refusals(refusals: &mut Vec<Refusal>) {
+    for (cause, misleading) in [
+        // It says to stop the nodes.
+        (RefusalKind::ZoneImpaired, RefusalKind::VolumeAttached),
+        // The pending members are only late, so the rollback is not of some members alone.
+        (
+            RefusalKind::SnapshotNotCompleted,
+            RefusalKind::MemberRollback,
+        ),
+    ] {
+        if refusals.iter().any(|it| it.kind == cause) {
+            refusals.retain(|it| it.kind != misleading);
+        }
+    }
+}
+
 fn plan_selection(
     situation: &Situation<'_>,
     selection: &RestoreSelection<'_>,
@@ -199,13 +215,7 @@ fn plan_selection(
         &plans.restored,
     ));
 
-    // Those refusals say to stop the nodes.
-    if refusals
-        .iter()
-        .any(|it| it.kind == RefusalKind::ZoneImpaired)
-    {
-        refusals.retain(|it| it.kind != RefusalKind::VolumeAttached);
-    }
+    drop_misleading_refusals(&mut refusals);
 
     let mut warnings = selection_warnings(situation, selection);
     warnings.extend(derived.warning);

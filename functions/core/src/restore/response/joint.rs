@@ -152,7 +152,21 @@ pub fn accept_undos<T>(
             }
         }
     }
-    Ok((accept_all(&remaining, combined)?, warnings))
+    let plans = accept_all(&remaining, combined).map_err(|refusal| {
+        // The run that finished the undo may have lost its response.
+        let status = parts
+            .first()
+            .filter(|_| refusal.kind == RefusalKind::NothingToUndo)
+            .map(|part| {
+                let list = Event {
+                    etcd_cluster: None,
+                    ..part.request.etcd_cluster.event(Mode::List)
+                };
+                text!["For any steps that remain, ", Remedy::send(list)]
+            });
+        refusal.and(status)
+    })?;
+    Ok((plans, warnings))
 }
 
 fn combine_undo_refusals(refusals: &[Refusal]) -> Refusal {

@@ -19,6 +19,7 @@ use crate::model::point::recovery_point::to_millis;
 use crate::model::restore_tags::retirement::discovery_tags;
 use crate::model::restores::events::{build_undo_event, stage_member_names, volumes_by_member};
 use crate::model::volume_plan::member_plan::MemberRestoreState;
+use crate::restore::advice::steps::facts::CutoverFacts;
 use crate::restore::apply::progress::ApplyProgress;
 use crate::restore::plan::restore_plan::RestorePlan;
 use crate::restore::undo::steps::steps_after_undo;
@@ -47,7 +48,8 @@ pub fn report_plan(plan: &RestorePlan, volumes: &[Volume]) -> RestoreResult {
     if plan.refusals.is_empty() {
         result.apply = Some(event_to_apply(plan).clone());
         let cutover = plan.advice.cutover.as_ref();
-        result.nodes_running = cutover.is_some_and(|it| !it.detaching.is_empty());
+        result.nodes_running =
+            !plan.is_done() && cutover.is_some_and(CutoverFacts::has_running_node);
     }
     if plan.cut_over {
         result.acceptance = Some(plan.forecast.clone());

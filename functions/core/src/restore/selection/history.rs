@@ -7,12 +7,16 @@ use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::field;
 
 use crate::model::ec2::ids::EtcdClusterId;
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::scheduled_copy::copies_by_region;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::RestoreRequest;
+use crate::restore::request::validated::{RestorePointSelector, SourceSelector};
+
+const SECONDS_PER_MINUTE: i64 = 60;
 
 /// A request, and the snapshots from which it selects.
 pub(crate) struct SelectedHistory<'a> {
@@ -24,6 +28,46 @@ pub(crate) struct SelectedHistory<'a> {
 
 impl<'a> SelectedHistory<'a> {
     pub(crate) fn new(
+        request: &'a RestoreRequest,
+        observed: &'a RestoreObservation,
+        id: &EtcdClusterId,
+    ) -> Result<Self, Refusal> {
+        let mut history = Self::in_region(request, observed, id)?;
+        if let Some(exact) = history.point_in_named_minute(id)
+            && let SourceSelector::Point { point, .. } = &mut history.request.to_mut().selector
+        {
+            *point = RestorePointSelector::Slot(exact);
+        }
+        Ok(history)
+    }
+
+    /// Returns the only point in the minute that a plan names, because people omit the seconds.
+    fn point_in_named_minute(&self, id: &EtcdClusterId) -> Option<Slot> {
+        let SourceSelector::Point {
+            point: RestorePointSelector::Slot(named),
+            ..
+        } = self.request.selector
+        else {
+            return None;
+        };
+        let minute = |slot: Slot| slot.time().as_second() / SECONDS_PER_MINUTE;
+        let has_seconds = named.time().as_second() % SECONDS_PER_MINUTE != 0;
+        let slots = self
+            .observed
+            .snapshots
+            .points(id)
+            .iter()
+            .map(|point| point.slot);
+        let in_minute: Vec<Slot> = slots
+            .filter(|slot| minute(*slot) == minute(named))
+            .collect();
+        match in_minute[..] {
+            [only] if !has_seconds && self.request.apply.is_none() => Some(only),
+            _ => None,
+        }
+    }
+
+    fn in_region(
         request: &'a RestoreRequest,
         observed: &'a RestoreObservation,
         id: &EtcdClusterId,

@@ -366,10 +366,7 @@ fn copied_and_incomplete_snapshots_are_identified_by_tags() {
             ..copy.clone()
         };
         let plan = plan_restore(&request, Vec::new(), vec![unready]);
-        assert_eq!(
-            refusal_kinds(&plan),
-            ["SnapshotNotCompleted", "MemberRollback"]
-        );
+        assert_eq!(refusal_kinds(&plan), ["SnapshotNotCompleted"]);
         assert_eq!(
             plan.refusals[0].message.contains("no KMS"),
             state == SnapshotState::Error

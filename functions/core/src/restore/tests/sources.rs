@@ -303,7 +303,7 @@ fn zone_override_requires_single_member() {
     let pending = point(SLOT, &[Pending, Completed, Completed]).to_ec2_snapshots();
     assert_eq!(
         refusals_for(&member_a_only, Vec::new(), pending),
-        ["SnapshotNotCompleted", "MemberRollback"]
+        ["SnapshotNotCompleted"]
     );
     let unmoved = plan_restore(&RestoreRequest::for_slot(SLOT), Vec::new(), snapshots());
     let zones: Vec<&str> = unmoved

@@ -10,13 +10,11 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::undo_plan::{MemberUndoPlan, UndoPlan};
-use crate::model::ec2::commands;
 use crate::model::ec2::volume::is_blank;
-use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::raft::quorum;
-use crate::model::restores::checks::{StartedMembers, check_etcd};
-use crate::model::restores::closing_steps::{resume_kops_step, validate_and_roll};
+use crate::model::restores::checks::StartedMembers;
+use crate::model::restores::undone::{revert_imports_step, steps_after_start};
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::check_store_step;
 use crate::restore::observed::RestoreObservation;
@@ -30,6 +28,10 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
     let cluster = &first.etcd_cluster.cluster;
     let members: Vec<&MemberUndoPlan> = plans.iter().flat_map(|plan| &plan.members).collect();
     let restored = join(members.iter().filter_map(|member| member.new.as_ref()));
+    let old_volumes = members
+        .iter()
+        .map(|member| (&member.member_ref, member.volumes_after().next()));
+    let revert_imports = revert_imports_step(old_volumes);
     let mut steps = Vec::from_iter(other_parts_step(plans));
     for plan in plans {
         let Some(reason) = plan.may_start_empty else {
@@ -52,7 +54,7 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
              blank volumes for the members that have none. Check the cluster's status for the \
              next steps",
         ));
-        steps.push(terraform_step(&members));
+        steps.push(revert_imports);
     } else {
         steps.extend(check_store_step(cluster, first.layout));
         let mut start = if plans.iter().any(|plan| plan.members.len() > 1) {
@@ -65,14 +67,12 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         }
         steps.push(start);
         let reinstated: Vec<_> = plans.iter().map(|plan| reinstated_members(plan)).collect();
-        steps.push(Step::new(check_etcd(first.etcdctl, &reinstated)));
-        steps.push(terraform_step(&members));
-        steps.push(resume_kops_step(cluster, &BTreeSet::new()));
-        steps.push(Step::new(text![
-            "If etcd ran on the restored volumes, replace the worker nodes. They have cached \
-             revisions that no longer apply. ",
-            validate_and_roll(cluster, commands::replace_workers(cluster))
-        ]));
+        steps.extend(steps_after_start(
+            cluster,
+            first.etcdctl,
+            &reinstated,
+            revert_imports,
+        ));
     }
     steps.push(Step::new(format!(
         "The restored volumes are retired, not deleted: {restored}"
@@ -174,19 +174,6 @@ fn may_old_quorum_be_blank(observed: &RestoreObservation, members: &[MemberUndoP
     let volumes = observed.volumes.iter();
     let blank = volumes.filter(|volume| old.contains(&volume.id) && is_blank(volume, backed_up));
     blank.count() >= quorum(members.len())
-}
-
-/// The step for operators who have put the restored volumes into Terraform's state.
-fn terraform_step(members: &[&MemberUndoPlan]) -> Step {
-    let mut commands = Vec::new();
-    for member in members {
-        match member.volumes_after().next() {
-            Some(old) => commands.extend(reimport_commands(&member.member_ref, old.as_str())),
-            None => commands.push(state_rm_command(&member.member_ref)),
-        }
-    }
-    Step::new("If you imported the restored volumes into Terraform's state, revert that")
-        .with_details(pre_apply_advice(commands.into_iter()))
 }
 
 #[cfg(test)]

@@ -259,8 +259,8 @@ fn remedy(code: &str) -> Option<&'static str> {
     Some(match code {
         "TagLimitExceeded" => "the resource already has 50 tags. Remove custom tags from it",
         "InvalidSnapshot.InUse" => {
-            "an AMI uses the snapshot. Deregister the AMI, or keep the snapshot by tagging it \
-             `etcd-backup/keep=true`"
+            "an AMI or Fast Snapshot Restore uses the snapshot. Deregister the AMI or disable the \
+             feature, or keep the snapshot by tagging it `etcd-backup/keep=true`"
         }
         "InvalidKMSKey.InvalidState"
         | "InvalidKMSKey.NotFound"

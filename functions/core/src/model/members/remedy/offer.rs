@@ -36,7 +36,10 @@ impl SharedNodes<'_> {
         let cluster = &self.target.etcd_cluster.cluster;
         let member = self.target.replaceable_member()?;
         let repair = self.target.repair();
-        if trial::is_trial_cluster(cluster.as_str()) || self.find_prerequisite(&repair).is_some() {
+        if self.target.signals.is_recover_off
+            || trial::is_trial_cluster(cluster.as_str())
+            || self.find_prerequisite(&repair).is_some()
+        {
             return None;
         }
         for health in &self.etcd_clusters {

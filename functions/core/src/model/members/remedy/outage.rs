@@ -2,8 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::advice::{Precondition, Text, join};
 use etcd_backup_contract::recover::Recover;
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::{Need, TroubleKind};
 use etcd_backup_contract::{humanize, links, text};
 
@@ -121,10 +123,22 @@ impl MembershipHealth<'_> {
 
     /// Returns advice on rolling back, including the data that would be lost.
     pub(crate) fn rollback_advice(&self) -> Text {
-        let rollback = Recover {
-            etcd_cluster: Some(self.etcd_cluster.name.to_string()),
-            replace: true,
-            ..commands::recover(&self.etcd_cluster.cluster)
+        if !self.has_point_with_data {
+            return "No recovery point of this cluster has data to roll back to. Read \
+                    `/var/log/etcd*.log` on the control-plane nodes"
+                .into();
+        }
+        let rollback = if self.signals.is_recover_off {
+            Remedy::send(Event {
+                replace: Some(true),
+                ..self.etcd_cluster.event(Mode::Plan)
+            })
+        } else {
+            Remedy::Recover(Box::new(Recover {
+                etcd_cluster: Some(self.etcd_cluster.name.to_string()),
+                replace: true,
+                ..commands::recover(&self.etcd_cluster.cluster)
+            }))
         };
         text![
             "To roll back to the last verified recovery point, which loses all later writes, ",

@@ -44,7 +44,7 @@ pub(crate) struct CutoverFacts {
     pub(super) has_cluster_volumes: bool,
     pub(super) nodes: AffectedNodes,
     /// The old volumes that must detach before the apply.
-    pub(crate) detaching: Vec<VolumeId>,
+    pub(super) detaching: Vec<VolumeId>,
     /// The old volumes that the apply does not wait for, so that etcd may still be running on them.
     pub(super) left_attached: Vec<VolumeId>,
     pub(super) stranded: StrandedSteps,
@@ -75,6 +75,12 @@ pub(crate) struct CutoverFacts {
 }
 
 impl CutoverFacts {
+    /// Returns whether the operator has yet to stop a node before the apply.
+    pub(crate) fn has_running_node(&self) -> bool {
+        !self.is_later_stage
+            && (!self.detaching.is_empty() || self.nodes.is_any_running(&self.stranded.zones))
+    }
+
     pub(crate) fn new(
         situation: &Situation<'_>,
         selection: &RestoreSelection<'_>,

@@ -2,20 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Shell, Step, Text, Tool, join};
+use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::text;
 
 use crate::model::ec2::ids::{InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
+use crate::model::restores::node_steps::{START_TOGETHER_TEXT, start_nodes_step, stop_command};
 use crate::restore::observed::{ControlPlaneNode, RestoreObservation};
-
-/// The normal size of a control-plane Auto Scaling group. kops has allowed no other size since 1.26
-/// (`pkg/apis/kops/validation/instancegroup.go`).
-const RUNNING_SIZE: u32 = 1;
-const STOPPED_SIZE: u32 = 0;
-
-const START_TOGETHER_TEXT: &str =
-    "together. If one has run since you stopped it, stop it again first";
 
 /// The control-plane nodes affected by a restore.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -79,6 +72,12 @@ impl AffectedNodes {
         union
     }
 
+    /// Returns whether a node outside these zones still runs.
+    pub(super) fn is_any_running(&self, stranded_zones: &BTreeSet<Zone>) -> bool {
+        let mut nodes = self.control_plane.iter();
+        nodes.any(|node| !node.is_terminated && !stranded_zones.contains(&node.zone))
+    }
+
     /// Returns the steps that stop the nodes. All nodes must be down before any is started again,
     /// because a rolled-back member must not connect to a member that kept running.
     pub(super) fn stop_steps(&self, stranded_zones: &BTreeSet<&Zone>) -> Vec<Step> {
@@ -140,7 +139,7 @@ fn stop_groups_step(nodes: &[ControlPlaneNode], stranded_zones: &BTreeSet<&Zone>
     let mut awaited = Vec::new();
     for (group, instances) in instances_by_group(nodes) {
         if !instances.is_empty() {
-            commands.push(resize_command(group, STOPPED_SIZE));
+            commands.push(stop_command(group));
             awaited.extend(instances);
         }
     }
@@ -167,29 +166,6 @@ fn stop_groups_step(nodes: &[ControlPlaneNode], stranded_zones: &BTreeSet<&Zone>
     ]))
 }
 
-/// Builds a step from an instruction and the commands that start these nodes.
-fn start_step(mut instruction: Text, nodes: &[ControlPlaneNode]) -> Step {
-    let mut commands: Vec<Shell> = instances_by_group(nodes)
-        .into_keys()
-        .map(|group| resize_command(group, RUNNING_SIZE))
-        .collect();
-    let ungrouped = ungrouped_instances(nodes);
-    if !ungrouped.is_empty() {
-        let call = ["ec2", "start-instances", "--instance-ids"];
-        let instances = ungrouped.into_iter().map(InstanceId::as_str);
-        commands.push(Shell::new(Tool::Aws, call.into_iter().chain(instances)));
-    }
-    if !commands.is_empty() {
-        instruction.push(text![
-            ". Set each group back to its previous size, usually 1: ",
-            Text::join(commands, ", ")
-        ]);
-    }
-    Step::new(instruction).with_details(
-        "Replace any node that kept running with its old volume: it does not look for another",
-    )
-}
-
 /// Groups the non-terminated instances by Auto Scaling group. A group's list may be empty.
 fn instances_by_group(nodes: &[ControlPlaneNode]) -> BTreeMap<&str, Vec<&InstanceId>> {
     let mut groups: BTreeMap<&str, Vec<&InstanceId>> = BTreeMap::new();
@@ -214,14 +190,7 @@ fn ungrouped_instances(nodes: &[ControlPlaneNode]) -> Vec<&InstanceId> {
         .collect()
 }
 
-fn resize_command(group: &str, size: u32) -> Shell {
-    let size = &size.to_string();
-    let call = [
-        "autoscaling",
-        "update-auto-scaling-group",
-        "--auto-scaling-group-name",
-        group,
-    ];
-    let sizes = ["--min-size", size, "--desired-capacity", size];
-    Shell::new(Tool::Aws, call.into_iter().chain(sizes))
+fn start_step(instruction: Text, nodes: &[ControlPlaneNode]) -> Step {
+    let groups = instances_by_group(nodes).into_keys();
+    start_nodes_step(instruction, groups, &ungrouped_instances(nodes))
 }

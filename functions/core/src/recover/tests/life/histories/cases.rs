@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::Part;
 use etcd_backup_contract::advice::{Request, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::Need;
@@ -18,6 +19,7 @@ use super::steps::{Ids, Members, Recovery, Step};
 use super::tally::Tally;
 use crate::model::fixtures::main_etcd_cluster;
 use crate::recover::ProposalOutcome;
+use crate::recover::tests::life::events::MemberFault;
 use crate::recover::tests::operator::undo_request;
 
 pub(super) const BACK_UP: Step = BackUp(Verified);
@@ -200,7 +202,7 @@ fn lost_member_does_not_hide_a_wipe() {
     let wiped = history(3, &[Wipe(Ids::New), BACK_UP, Lose(Members::B)]);
     let last_good = wiped.usable_points()[1].slot;
     let first_step = wiped.life.status().etcd_clusters[0].next_steps[0].clone();
-    let from_status = plan_events(&first_step.details).remove(0);
+    let from_status = plan_events(&first_step.what).remove(0);
     let plan = main_etcd_cluster().event(Mode::Plan);
     for event in [from_status, plan] {
         assert_eq!(
@@ -237,7 +239,7 @@ fn stopped_nodes_do_not_hide_a_wipe() {
     let last_good = wiped.usable_points()[1].slot;
     wiped.life.detach_volumes();
     let first_step = wiped.life.status().etcd_clusters[0].next_steps[0].clone();
-    let from_status = plan_events(&first_step.details).remove(0);
+    let from_status = plan_events(&first_step.what).remove(0);
     for event in [from_status, main_etcd_cluster().event(Mode::Plan)] {
         assert_eq!(wiped.converse(event.into()).point(), Some(last_good));
     }
@@ -386,4 +388,26 @@ fn plan_of_an_earlier_time_names_the_points_that_may_precede_a_wipe() {
 #[test]
 fn pending_point_is_awaited_if_the_data_was_moved_back() {
     history(1, &[Wipe(Ids::New), BACK_UP, MoveDataBack, BackUp(Pending)]);
+}
+
+/// A volume that is never formatted reads as corrupt (kubernetes/kops#4844).
+#[test]
+fn damaged_cluster_is_not_offered_its_deleted_predecessors_data() {
+    let mut history = History::new(1, super::steps::Backup::Verified);
+    history.life.delete_cluster();
+    history.accept_deletion().unwrap();
+    history.pass_seconds(3600);
+    history.life.create_cluster_with_size(1);
+    history
+        .life
+        .inject_fault(MemberFault::DatabaseDamaged, "main", "a");
+    history.wait(1).unwrap();
+
+    let status = history.life.status().etcd_clusters.remove(0);
+    assert_eq!(status.need, Need::Outage);
+    let steps = status.next_steps.iter().map(|step| step.what.clone());
+    for step in steps {
+        let offers_restore = |part: &Part| matches!(part, Part::Do(_));
+        assert!(!step.parts().any(offers_restore), "{step:?}");
+    }
 }

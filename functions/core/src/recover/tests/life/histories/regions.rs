@@ -220,7 +220,7 @@ impl History {
         self.accept_deletion()
     }
 
-    fn accept_deletion(&mut self) -> Option<()> {
+    pub(super) fn accept_deletion(&mut self) -> Option<()> {
         let event = BackupEvent {
             cluster: Some(CLUSTER.to_owned()),
             accept_deletion: Some(true),
