@@ -187,7 +187,12 @@ async fn snapshots_that_follow_a_backup_at_once_wait_out_the_interval() {
     account.clear_calls().await;
 
     shell.run_json("backup").await;
-    assert_eq!(attempts().await, 2);
+    assert_eq!(
+        attempts().await,
+        2,
+        "{:#?}",
+        account.calls("CreateSnapshot").await
+    );
 
     plane.destroy_volumes("main", &["a", "b"]).await;
     let result = assert_recover_succeeds(&shell, "", "recovered").await;

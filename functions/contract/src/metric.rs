@@ -54,7 +54,7 @@ explained! {
         NotificationsFailed = "NotificationsFailed" => "verify",
         /// 1 if a readiness check of `restore` or `recover` failed, otherwise 0.
         NotReady = "NotReady" => "restore",
-        /// Restores applied.
+        /// Restores applied. An event that changes nothing does not count.
         RestoresApplied = "RestoresApplied" => "restore",
         /// Restores undone.
         RestoresUndone = "RestoresUndone" => "restore",

@@ -65,7 +65,7 @@ explained! {
     SettingIgnored = "SettingIgnored" => "Correct the parameter",
     /// `backup` is not deleting old recovery points, so storage costs grow.
     PruningPaused = "PruningPaused" => "Fix the reported cause",
-    /// EC2 refused to delete a snapshot, for example because an AMI uses it.
+    /// EC2 refused to delete a snapshot, for example because an AMI or Fast Snapshot Restore uses it.
     DeletionRefused = "DeletionRefused" =>
         "Remove the dependency, and `backup` will retry. Delete temporary snapshots from \
          `recover` manually",

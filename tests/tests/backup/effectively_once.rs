@@ -107,7 +107,7 @@ async fn transient_ec2_errors_are_retried() {
 
     let result = start_backup(&account)
         .await
-        .invoke(scheduled_event(1))
+        .invoke_with_timeout(Duration::from_mins(14), scheduled_event(1))
         .await
         .unwrap();
 

@@ -152,7 +152,7 @@ async fn snapshot_retry_does_not_queue_behind_deletions() {
     account
         .fail_next("CreateSnapshot")
         .on_volume(waiting)
-        .with_error("SnapshotCreationPerVolumeRateExceeded", 400)
+        .with_error("ConcurrentSnapshotLimitExceeded", 400)
         .await;
     account
         .on_next("DeleteSnapshot")

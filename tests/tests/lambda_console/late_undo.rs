@@ -55,9 +55,14 @@ async fn old_volume_that_returns_by_accident_raises_the_alarm_once() {
     assert_eq!(events_with(&alarm["message"], "accept_data"), [""; 0]);
     let status = site.status().await;
     assert_eq!(status["etcd_clusters"][0]["need"], "nothing");
-    assert_eq!(status["plan"]["recovery_point"], newest);
-    let plan = site.console.plan.invoke(status["plan"].clone()).await;
-    for response in [status, plan.unwrap()] {
+    let plan = site
+        .console
+        .plan
+        .invoke(status["plan"].clone())
+        .await
+        .unwrap();
+    assert_eq!(plan["recovery_point"], newest);
+    for response in [status, plan] {
         assert!(
             summary(&response).contains(&format_utc(left.as_str().unwrap().parse().unwrap())),
             "{response:#}"

@@ -346,7 +346,7 @@ impl BackupModel<'_> {
             }
             DeliveryFault::TooSoon(choice) => {
                 create(choice)
-                    .with_error("SnapshotCreationPerVolumeRateExceeded", 400)
+                    .with_error("ConcurrentSnapshotLimitExceeded", 400)
                     .await;
             }
             DeliveryFault::Refused(choice) => {

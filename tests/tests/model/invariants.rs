@@ -21,7 +21,7 @@ use crate::sequences::ModelCheckResult;
 const TRANSIENT_ERRORS: [&str; 3] = [
     "RequestExpired",
     "RequestLimitExceeded",
-    "SnapshotCreationPerVolumeRateExceeded",
+    "ConcurrentSnapshotLimitExceeded",
 ];
 
 impl BackupModel<'_> {

@@ -57,7 +57,10 @@ async fn plan_matches_restore_and_has_no_side_effects() {
     assert_eq!(first["what"][1], json!({"do": "ask_restore"}));
     // Only `restore` can report a dry run.
     for plan in &mut plans {
-        plan["summary"] = json!(text(&plan["summary"]).replace(" EC2's dry run passed.", ""));
+        plan["summary"] = json!(
+            text(&plan["summary"])
+                .replace(" EC2's dry run passed, but does not check KMS keys.", "")
+        );
     }
     assert_eq!(plans[0], plans[1]);
 }

@@ -48,7 +48,7 @@ async fn plan_warns_until_volume_tags_satisfy_policy() {
         has_warning(
             &untagged_plan,
             "ApplyWouldFail",
-            &["EC2 would refuse to create its volume", "`VolumeTags`"]
+            &["EC2 would refuse to create a volume", "`VolumeTags`"]
         ),
         "{untagged_plan:#}"
     );

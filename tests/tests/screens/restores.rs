@@ -57,7 +57,7 @@ async fn two_stage_restore_after_total_loss() {
         user.run("apply plan-main-k8s.example.com.applied.json")
             .await
             .stdout
-            .starts_with("Restored: ")
+            .starts_with("Nothing was changed: ")
     );
     user.skip_suggestions("undo ");
     insta::assert_snapshot!(user.finish());

@@ -182,15 +182,15 @@ async fn status_reports_replaced_data() {
             .await;
     }
     assert_eq!(run_status(&mut user).await, 1);
-    user.run_last_suggestion().await;
-    user.skip_suggestions("--accept-data");
+    let plan = user.run_last_suggestion().await;
     assert!(
-        user.shell
-            .run_shell(&user.find_suggestion("--replace"))
-            .await
-            .stdout
+        plan.stdout
             .starts_with("Ready: main of k8s.example.com can be restored to 2026-11-23 01:00")
     );
+    user.run("status --verbose").await;
+    for command in ["--accept-data", "etcd-backup apply", "--replace"] {
+        user.skip_suggestions(command);
+    }
     insta::assert_snapshot!(user.finish());
 }
 

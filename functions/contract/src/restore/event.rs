@@ -19,7 +19,7 @@ event! {
         /// own region selects its own recovery points.
         source_region: String = Described("the function's region, or that of a copy's original"),
         /// The recovery point's time, or `latest` for the [recommended
-        /// point](#which-data-is-recommended).
+        /// point](#which-data-is-recommended). Omit the seconds if only one point is in that minute.
         recovery_point: String = Value(defaults::LATEST),
         /// Selects the recommended point with no data from after this [time](#times), such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.

@@ -345,10 +345,13 @@ pub fn render_error(viewer: &ViewContext, reason: &Text) -> String {
     };
     let is_apply =
         Event::deserialize(&viewer.event).is_ok_and(|event| event.mode == Some(Mode::Apply));
+    let mut remedies = reason
+        .parts()
+        .filter(|part| matches!(part, Part::Do(_)))
+        .peekable();
     let needs_new_plan = is_apply
-        && reason
-            .parts()
-            .any(|part| matches!(part, Part::Do(Remedy::PlanAgain(_))));
+        && remedies.peek().is_some()
+        && remedies.all(|part| matches!(part, Part::Do(Remedy::PlanAgain(_))));
     let button = if needs_new_plan {
         plan_again_button(viewer)
     } else {

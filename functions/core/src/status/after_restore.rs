@@ -2,6 +2,7 @@
 //! for an operator who has lost its response.
 
 use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::text;
@@ -9,8 +10,10 @@ use jiff::Timestamp;
 
 use super::health_report::HealthReport;
 use crate::model::ec2::ids::MemberRef;
+use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::kops::terraform::import_advice;
+use crate::model::members::MembershipHealth;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::raft::quorum;
 use crate::model::restores::checks::{StartedMembers, check_etcd};
@@ -18,7 +21,10 @@ use crate::model::restores::closing_steps::{
     import_volumes_step, recently_restored, remove_leases_step, replace_nodes_step,
     restart_external_clients_step, resume_kops_step,
 };
-use crate::model::restores::undone::{recently_undone, revert_imports_step, steps_after_start};
+use crate::model::restores::joint::undo_events_around;
+use crate::model::restores::undone::{
+    other_parts_step, recently_undone, revert_imports_step, steps_after_start,
+};
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
@@ -157,6 +163,29 @@ fn wait_step(other: &EtcdClusterDiagnosis<'_>) -> Step {
         "Follow the steps for {id} first. Until it has all its members, replace a node or run kops \
          only where they say so. The remaining steps will then appear here"
     ])
+}
+
+/// Returns the step for the etcd clusters that an undo of this one has left on restored volumes,
+/// until the nodes start.
+pub(super) fn partial_undo_step(
+    health: &MembershipHealth<'_>,
+    listing: &Ec2Listing,
+    now: Timestamp,
+) -> Option<Step> {
+    let undone = recently_undone(health, now);
+    let member = undone.iter().find(|member| !member.old.is_attached())?;
+    let (id, snapshots) = (&health.etcd_cluster, &listing.snapshots);
+    let others = undo_events_around(
+        id,
+        member.withdrawn.created,
+        &listing.volumes,
+        &snapshots.trusted,
+        &snapshots.recoveries,
+    );
+    let mut step = other_parts_step(others)?;
+    let name = etcd_clusters([&id.name]);
+    step.what = text!["The restore of {name} was undone. ", step.what];
+    Some(step)
 }
 
 /// Returns the steps that come before any node starts on the restored or the old volumes.

@@ -9,7 +9,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::merge_warnings;
 use jiff::{SignedDuration, Timestamp};
 
-use super::after_restore::{closing_steps, lacks_members, steps_before_start};
+use super::after_restore::{closing_steps, lacks_members, partial_undo_step, steps_before_start};
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
@@ -167,6 +167,12 @@ impl<'a> HealthAssessor<'a> {
                 hold_nodes(&mut report, diagnosis, &wiped.etcd_cluster);
             }
             if let Some(step) = self.left_out_step(&on_nodes) {
+                report.steps.insert(0, step);
+            }
+            let mut healths = on_nodes.iter().map(|(_, diagnosis)| diagnosis.health);
+            if let Some(step) = healths.find_map(|it| partial_undo_step(it, self.listing, self.now))
+                && report.has_closing_steps
+            {
                 report.steps.insert(0, step);
             }
             add_failover(&mut report, &standby);

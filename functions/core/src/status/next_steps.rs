@@ -59,7 +59,9 @@ impl<'a> StageObstacles<'a> {
             .map(|it| StartedMembers::with_volumes(it, backups));
         let unready = on_nodes.iter().find(|(state, diagnosis)| {
             state.etcd_cluster != own.etcd_cluster
-                && (diagnosis.need == Some(Need::Restore) || state.has_interrupted_restore())
+                && (diagnosis.need == Some(Need::Restore)
+                    || state.has_interrupted_restore()
+                    || state.lineage().has_fresh_wipe())
         });
         let states = on_nodes.iter().map(|(state, _)| state);
         let replaced = states.filter(|state| state.lineage().unaccepted_replacement().is_some());
@@ -104,7 +106,9 @@ pub(super) fn next_steps(
     offer: &RestoreOffer,
     obstacles: &StageObstacles<'_>,
 ) -> Vec<Step> {
-    if let Some(step) = health.verify_first.as_ref().or(wait) {
+    // The other etcd clusters wait for the restore of a wiped one.
+    let is_wiped = health.has_fresh_wipe && health.replaced_before_repair.is_some();
+    if let Some(step) = health.verify_first.as_ref().or(wait.filter(|_| !is_wiped)) {
         return vec![Step::new(step)];
     }
     let mut steps = steps_for_need(health, offer, obstacles);

@@ -3,6 +3,7 @@
 use etcd_backup_contract::backup::{Action, BackupResult, MigrationResponse, Outcome, Response};
 use etcd_backup_contract::humanize::{count, format_utc};
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::warning::WarningType;
 
 use super::with_urgent_warnings;
 
@@ -22,7 +23,12 @@ pub(crate) fn summarize(response: &Response) -> Summary {
 pub(crate) fn with_pin(summary: Summary, response: &Response) -> Summary {
     match response {
         Response::Backup(result)
-            if result.outcome != Outcome::Planned && !result.recovery_points.is_empty() =>
+            if result.outcome != Outcome::Planned
+                && !result.recovery_points.is_empty()
+                && result
+                    .warnings
+                    .iter()
+                    .all(|it| it.kind != WarningType::SnapshotNotPinned) =>
         {
             summary.with_sentence("The point is pinned, so it is never pruned.")
         }

@@ -196,13 +196,14 @@ impl<'a> Operator<'a> {
         if self.story != Story::ProtokubeFromSnapshot {
             self.assert_read(&["etcd-cluster-created"]);
         }
-        self.assert_read(&["Start"]);
+        self.assert_read(&["--desired-capacity 1"]);
         self.journey.start_nodes().await;
     }
 
     fn assert_read(&self, phrases: &[&str]) {
         for phrase in phrases {
-            let is_read = self.read.to_lowercase().contains(&phrase.to_lowercase());
+            let words: Vec<&str> = self.read.split_whitespace().collect();
+            let is_read = words.join(" ").contains(phrase);
             assert!(
                 is_read,
                 "no step has {phrase}:\n{}",

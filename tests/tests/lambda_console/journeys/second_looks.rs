@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 use scenarios::dashboard::Dashboard;
-use scenarios::{KopsCluster, LocalAccount, LocalAws, clock};
+use scenarios::{DiskFixture, KopsCluster, LocalAccount, LocalAws, clock};
 use serde_json::{Value, json};
 
 use super::journey::Journey;
@@ -13,9 +13,13 @@ use crate::etcds::CLUSTER;
 use crate::lambda_console::operator::summary;
 use crate::lambda_console::single_node::events_with;
 
+fn single_member_disk(_: &str) -> DiskFixture {
+    DiskFixture::load("clean-3.5")
+}
+
 async fn backed_up_node(account: &LocalAccount) -> Journey<'_> {
     let kops = KopsCluster::builder(CLUSTER).single_node().create(account);
-    let plane = kops.await.start();
+    let plane = kops.await.start_with_disks(single_member_disk);
     let mut journey = Journey::start(account, plane.await).await;
     journey.scheduled_backup().await;
     journey
@@ -58,6 +62,34 @@ async fn wipe_of_which_only_main_is_restored() {
     journey.send("plan", &json!({})).await;
 
     assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn second_stage_waits_for_a_wiped_etcd_cluster() {
+    let account = LocalAws::account();
+    let plane = KopsCluster::builder(CLUSTER).create(&account).await;
+    let mut journey = Journey::start(&account, plane.start().await).await;
+    journey.scheduled_backup().await;
+    let empty = DiskFixture::load("clean-3.5").blocks;
+    for member in ["a", "b", "c"] {
+        let volume = journey.plane.kops.volume("events", member);
+        journey.plane.overwrite(volume, &empty).await;
+    }
+    journey.scheduled_backup().await;
+    journey.stop_nodes().await;
+    let planned = journey.send("plan", &rollback("main")).await;
+    let first_stage = journey.send("restore", &planned["apply"]).await;
+    assert!(first_stage["then"].is_object(), "{}", journey.transcript());
+
+    let status = journey.send("plan", &json!({})).await;
+
+    let [main, events] = [0, 1].map(|index| &status["etcd_clusters"][index]["next_steps"][0]);
+    assert!(
+        main.to_string()
+            .contains("Do not start any node until events"),
+        "{main}"
+    );
+    assert_eq!(events_with(events, "replace")[0]["etcd_cluster"], "events");
 }
 
 #[tokio::test]
@@ -105,7 +137,7 @@ async fn several_healthy_clusters_are_named_and_none_is_chosen() {
         .single_node()
         .create(&account)
         .await;
-    let _running = other.start().await;
+    let _running = other.start_with_disks(single_member_disk).await;
     let mut journey = backed_up_node(&account).await;
 
     let status = journey.send("plan", &json!({})).await;
@@ -167,7 +199,8 @@ async fn lost_member_is_replaced_as_the_default_stack_allows() {
 #[tokio::test]
 async fn writes_that_a_late_undo_left_behind_return_for_both_etcd_clusters() {
     let account = LocalAws::account();
-    let mut journey = backed_up_node(&account).await;
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
     let planned = journey.send("plan", &rollback("main,events")).await;
     let restored = journey.follow_to_end(planned).await;
     journey.start_nodes().await;

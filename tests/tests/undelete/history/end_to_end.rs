@@ -75,6 +75,10 @@ async fn fresh_point_restores_from_only_complete_wal() {
     let stale = ns.shell.run("undelete -n billing --dry-run").await;
     assert_eq!(stale.code, 0, "{stale:?}");
     assert_eq!(account.snapshots().await.len(), MEMBERS.len());
+    assert_eq!(
+        stale.next_command(),
+        "etcd-backup undelete --cluster k8s.example.com --namespace billing"
+    );
     let offer = suggestions(&stale)
         .into_iter()
         .find(|command| command.contains("--fresh"))

@@ -163,7 +163,7 @@ impl DataReplacement {
         let mut plan = etcd_cluster.event(Mode::Plan);
         if !self.is_current {
             plan.at = Some((self.after.time() - SignedDuration::from_secs(1)).to_string());
-        } else if !self.has_rival {
+        } else if !self.has_rival && etcd_cluster.is_main() {
             // Whatever wipes one etcd cluster usually wipes all. This plan offers all that need it.
             plan.etcd_cluster = None;
         }

@@ -169,7 +169,7 @@ impl<'a> MembershipHealth<'a> {
             volumes_with_data.extend(with_data.iter().map(|volume| volume.id.clone()));
         }
         let snapshots = points.iter().flat_map(|point| &point.snapshots);
-        let has_point_with_data = snapshots.clone().any(|snapshot| !snapshot.is_corrupt())
+        let has_point_with_data = may_have_data(points)
             || member_list
                 .volumes
                 .iter()
@@ -475,6 +475,19 @@ impl<'a> MembershipHealth<'a> {
             .filter(|(_, volume)| !volume.is_attached());
         detached.map(|(member, _)| member).collect()
     }
+}
+
+/// Returns whether any snapshot may be intact. An unverified one of a damaged volume does not count.
+fn may_have_data(newest_first: &[RecoveryPoint]) -> bool {
+    let mut damaged = BTreeSet::new();
+    for snapshot in newest_first.iter().rev().flat_map(|point| &point.snapshots) {
+        if snapshot.is_corrupt() {
+            damaged.insert(&snapshot.volume.id);
+        } else if snapshot.verdict().is_some() || !damaged.contains(&snapshot.volume.id) {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns a lost member's unusable volumes: those that have failed, and those on which the member

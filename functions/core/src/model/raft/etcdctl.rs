@@ -3,11 +3,11 @@
 use std::fmt::Display;
 
 use etcd_backup_contract::advice::{Shell, Text, Tool};
-use etcd_backup_contract::findings::EtcdId;
+use etcd_backup_contract::findings::{EtcdId, Layout};
 use etcd_backup_contract::{links, text};
 
 use super::verdict::VerdictTag;
-use crate::model::ec2::ids::Member;
+use crate::model::ec2::ids::{EtcdCluster, Member};
 
 /// Returns the version if it is 3.0 to 3.2, whose `etcdctl` lacks `--cluster` and
 /// `endpoint hashkv`.
@@ -81,17 +81,36 @@ impl EtcdctlVersion {
     }
 
     /// Returns instructions for saving a running member's data, worded to continue a sentence.
-    pub(crate) fn save_instructions(self, etcd_cluster: &impl Display) -> Text {
+    pub(crate) fn save_instructions(
+        self,
+        etcd_cluster: &EtcdCluster,
+        layout: Option<Layout>,
+    ) -> Text {
         // With etcd 2, `etcdctl backup` would only copy the damaged files.
         if self == Self::V2 {
             return "by exporting the objects with kubectl".into();
         }
-        // etcdctl runs in etcd-manager's container, which has the node's files under `/rootfs`.
-        let file = format!("/root/{etcd_cluster}.db");
+        // etcdctl runs in etcd's container. etcd-manager's has the node's files under `/rootfs`, and
+        // protokube's has only the member's data directory.
+        let (path, place) = if layout == Some(Layout::Protokube) {
+            let suffix = if etcd_cluster.as_str() == "main" {
+                String::new()
+            } else {
+                format!("-{etcd_cluster}")
+            };
+            let path = format!("/var/etcd/data{suffix}/saved.db");
+            (path, "that file off the member's volume".to_owned())
+        } else {
+            let on_node = format!("/root/{etcd_cluster}.db");
+            (
+                format!("/rootfs{on_node}"),
+                format!("{on_node} off that node"),
+            )
+        };
         text![
             self.location_hint(etcd_cluster),
-            ", and copy {file} off that node: ",
-            command(&["snapshot", "save", &format!("/rootfs{file}")])
+            ", and copy {place}: ",
+            command(&["snapshot", "save", &path])
         ]
     }
 
@@ -136,7 +155,7 @@ mod tests {
     /// kops mounts the node's root at `/rootfs` (`pkg/model/components/etcdmanager/model.go`).
     #[test]
     fn saved_snapshot_outlives_the_container() {
-        let step = EtcdctlVersion::Current.save_instructions(&main_etcd_cluster().name);
+        let step = EtcdctlVersion::Current.save_instructions(&main_etcd_cluster().name, None);
         let Some(Part::Run(save)) = step.parts().last() else {
             panic!("the instructions should end with a command");
         };

@@ -3,7 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::humanize::etcd_clusters;
+use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
@@ -59,6 +61,23 @@ pub(crate) fn recently_undone<'a>(
         }
     }
     undone
+}
+
+/// Names the etcd clusters that stay on restored volumes, given the events that would undo that.
+pub(crate) fn describe_left_out(undos: &[Event]) -> Option<Text> {
+    if undos.is_empty() {
+        return None;
+    }
+    let names = etcd_clusters(undos.iter().map(Event::part_name));
+    Some(text!["This does not undo the restore of {names}"])
+}
+
+pub(crate) fn other_parts_step(undos: Vec<Event>) -> Option<Step> {
+    Some(Step::new(text![
+        describe_left_out(&undos)?,
+        ". Unless you want to keep or finish that restore, start no node before you ",
+        Remedy::send(Event::join(undos)?)
+    ]))
 }
 
 /// Returns the steps that follow the start of the nodes.

@@ -14,7 +14,9 @@ use crate::model::ec2::volume::is_blank;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::raft::quorum;
 use crate::model::restores::checks::StartedMembers;
-use crate::model::restores::undone::{revert_imports_step, steps_after_start};
+use crate::model::restores::undone::{
+    self, other_parts_step, revert_imports_step, steps_after_start,
+};
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::check_store_step;
 use crate::restore::observed::RestoreObservation;
@@ -32,7 +34,7 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
         .iter()
         .map(|member| (&member.member_ref, member.volumes_after().next()));
     let revert_imports = revert_imports_step(old_volumes);
-    let mut steps = Vec::from_iter(other_parts_step(plans));
+    let mut steps = Vec::from_iter(other_parts_step(left_out_parts(plans)));
     for plan in plans {
         let Some(reason) = plan.may_start_empty else {
             continue;
@@ -118,20 +120,7 @@ fn left_out_parts(plans: &[&UndoPlan]) -> Vec<Event> {
 
 /// Names the etcd clusters that stay on restored volumes after this undo, if there are any.
 pub(crate) fn describe_left_out(plans: &[&UndoPlan]) -> Option<Text> {
-    let left_out = left_out_parts(plans);
-    if left_out.is_empty() {
-        return None;
-    }
-    let names = etcd_clusters(left_out.iter().map(Event::part_name));
-    Some(text!["This does not undo the restore of {names}"])
-}
-
-fn other_parts_step(plans: &[&UndoPlan]) -> Option<Step> {
-    Some(Step::new(text![
-        describe_left_out(plans)?,
-        ". Unless you want to keep or finish that restore, start no node before you ",
-        Remedy::send(Event::join(left_out_parts(plans))?)
-    ]))
+    undone::describe_left_out(&left_out_parts(plans))
 }
 
 /// Says why the old volumes may not have the data that the operator wants, if there is a reason.

@@ -47,7 +47,7 @@ It also checks etcd-manager's backup store, whose location it takes from
 --store, from the deployed stack, or from $KOPS_STATE_STORE.
 
 With --invoke, the stack does the work, and Ctrl-C only stops following it.
-This requires the Recover=on stack parameter.
+This requires the stack parameters Recover=on and Store.
 
 Examples:
   etcd-backup recover                       # The volumes are lost

@@ -94,12 +94,16 @@ impl CliCommand for UndeleteCommand {
             period,
         };
         let (runner, mut proposal) = Box::pin(proposer.propose()).await?;
+        // The command that a dry run suggests must still create the recovery point.
+        let is_provisional = self.dry_run && proposer.needs_newer_point(&proposal);
         if self.is_search() {
             refuse_if_ambiguous(&proposal)?;
             refuse_unless_recent(&proposal)?;
         }
         let unpinned = session.related.current.clone();
-        session.related.current = pin_command(&unpinned, &proposal);
+        if !is_provisional {
+            session.related.current = pin_command(&unpinned, &proposal);
+        }
         let explanation = SelectionExplanation::new(
             &mut proposal,
             &unpinned,

@@ -73,7 +73,7 @@ impl<'a> Proposer<'a, '_> {
     }
 
     /// Returns whether the history may end before the incident.
-    fn needs_newer_point(&self, proposal: &UndeleteProposal) -> bool {
+    pub(super) fn needs_newer_point(&self, proposal: &UndeleteProposal) -> bool {
         let flags = self.flags;
         if !flags.is_search() || flags.fresh || flags.other_cluster || flags.from.db.is_some() {
             return false;

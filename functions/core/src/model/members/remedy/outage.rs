@@ -65,7 +65,8 @@ impl MembershipHealth<'_> {
             return text![
                 "No member would survive a restart. If etcd is still running, do not restart any \
                  node, and first save its data ",
-                self.etcdctl.save_instructions(&self.etcd_cluster.name),
+                self.etcdctl
+                    .save_instructions(&self.etcd_cluster.name, self.layout),
                 ". ",
                 self.rollback_advice()
             ];
@@ -105,7 +106,7 @@ impl MembershipHealth<'_> {
         text![
             "{name} is damaged, and would have no quorum on the new nodes. If it is still \
              running, first save its data ",
-            self.etcdctl.save_instructions(name)
+            self.etcdctl.save_instructions(name, self.layout)
         ]
     }
 

@@ -253,7 +253,7 @@ impl<'a> SharedNodes<'a> {
             NodeStopImpact::PermanentOutage => Some(text![
                 "The member of {name} on {node} would not start again, and {name} may need it for \
                  quorum. If {name} is still running, first save its data ",
-                members.etcdctl.save_instructions(name)
+                members.etcdctl.save_instructions(name, members.layout)
             ]),
             NodeStopImpact::Outage if etcd_cluster.is_main() => Some(text![
                 "Expect {name}, and with it the Kubernetes API, to be unavailable from when {node} \

@@ -393,7 +393,7 @@ fn pending_point_is_awaited_if_the_data_was_moved_back() {
 /// A volume that is never formatted reads as corrupt (kubernetes/kops#4844).
 #[test]
 fn damaged_cluster_is_not_offered_its_deleted_predecessors_data() {
-    let mut history = History::new(1, super::steps::Backup::Verified);
+    let mut history = History::new(1, Verified);
     history.life.delete_cluster();
     history.accept_deletion().unwrap();
     history.pass_seconds(3600);
@@ -402,6 +402,7 @@ fn damaged_cluster_is_not_offered_its_deleted_predecessors_data() {
         .life
         .inject_fault(MemberFault::DatabaseDamaged, "main", "a");
     history.wait(1).unwrap();
+    history.back_up(Unverified);
 
     let status = history.life.status().etcd_clusters.remove(0);
     assert_eq!(status.need, Need::Outage);
