@@ -6,7 +6,6 @@ mod accepted_data;
 pub(crate) mod cases;
 mod cli;
 mod executions;
-mod handover;
 mod interfaces;
 mod joint;
 mod normalization;

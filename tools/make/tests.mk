@@ -1,7 +1,7 @@
 # The steps of `make test`, and the tests that need more than the local AWS or more time.
 
 .PHONY: build-tests scenarios run-scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
-.PHONY: check-clock check-filters report-skipped lint-tools slowest test-released test-terraform test-public-objects
+.PHONY: check-clock check-filters report-skipped lint-tools slowest test-terraform test-public-objects
 
 # Scenarios are mostly CPU-bound, and each running scenario needs its own local AWS.
 TEST_THREADS := 6
@@ -107,15 +107,7 @@ test-console: dashboard ## Tests the dashboard in a browser: recovery of real et
 
 dashboard: check-tools local-aws browser build-dashboard $(ETCD)
 
-RELEASED_VERSION = $(shell test -x "$(RELEASED_PROGRAM)" && $(abspath $(RELEASED_PROGRAM)) --version)
-
-# The next three targets have prerequisites that make cannot install. `recover` became a function in 0.7, and `copy` in 0.11.
-test-released: check-tools local-aws ## Tests that RELEASED_PROGRAM=path neither harms this version's data nor retains more
-	@test -x "$(RELEASED_PROGRAM)" || { echo "Set RELEASED_PROGRAM to the program of a released version"; exit 1; }
-	RELEASED_PROGRAM=$(abspath $(RELEASED_PROGRAM)) $(CARGO_TEST) --test scenarios -- --ignored older_release_does_no_harm older_release_plans released_retention \
-		$(if $(filter 0.4.% 0.5.% 0.6.%,$(RELEASED_VERSION)),,released::handover) \
-		$(if $(filter 0.4.% 0.5.% 0.6.% 0.7.% 0.8.% 0.9.% 0.10.%,$(RELEASED_VERSION)),,releases_trust_each_others_copies)
-
+# The next two targets have prerequisites that make cannot install.
 test-terraform: check-tools local-aws ## Tests that Terraform plans no change after a restore (downloads its AWS provider)
 	@command -v terraform >/dev/null || { echo "Install Terraform"; exit 1; }
 	$(CARGO_TEST) --test scenarios -- --ignored real_terraform

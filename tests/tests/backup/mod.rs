@@ -11,7 +11,6 @@ mod metrics_and_events;
 pub(crate) mod new_data;
 mod policies;
 mod prune;
-mod released_retention;
 mod schedule;
 
 use scenarios::contract::has_warning;

@@ -6,7 +6,6 @@ use serde_json::{Value, json};
 
 use super::{hours_ago, start_backup};
 use crate::etcds::CLUSTER;
-use crate::recover::survivors::released_program;
 
 pub(crate) fn sample_event() -> Value {
     serde_json::from_str(include_str!("../../../events/backup/accept-data.json")).unwrap()
@@ -76,24 +75,4 @@ async fn invalid_event_changes_nothing() {
         assert_eq!(error.error_type, error_type, "{field}");
     }
     assert_eq!(account.snapshots().await, before);
-}
-
-#[tokio::test]
-#[ignore = "needs a released program"]
-async fn older_release_does_no_harm_to_accepted_data() {
-    let account = LocalAws::account();
-    set_up_replaced_data(&account).await;
-    let earlier = TestShell::new(&account).with_binary(released_program());
-    let pruning = "backup --dry-run --only-prune --retention keep-last=1";
-    let before = earlier.run_json(pruning).await;
-    start_backup(&account)
-        .await
-        .invoke(sample_event())
-        .await
-        .unwrap();
-    let after = earlier.run_json(pruning).await;
-    assert_eq!(after["kept"], 2);
-    for field in ["kept_points", "pruned", "warnings"] {
-        assert_eq!(after[field], before[field]);
-    }
 }

@@ -24,7 +24,7 @@ mod real_survivors;
 mod refusals;
 pub(crate) mod replacement;
 mod risks;
-pub(crate) mod survivors;
+mod survivors;
 mod undo;
 mod wipes;
 

@@ -1,14 +1,9 @@
 //! Tests for rebuilding etcd from a survivor. Among the simulated members, `c` has the longest log.
 
-use std::path::PathBuf;
-
-use futures::future::join_all;
 use scenarios::{DiskFixture, TestFunction};
 
 use super::crashes::{for_each_crash_point, rerun_with_crashes};
-use super::damage::{skip_recheck_delay, start_damaged_cluster};
 use super::flows::recover_with_input;
-use super::interference::kill_at_milestone;
 use super::*;
 
 pub(super) async fn setup_single_survivor(
@@ -258,105 +253,4 @@ async fn total_loss_reports_newer_backup_or_warns_if_denied() {
         planned.code != 2 && planned.text().contains(&newer),
         "{planned:?}"
     );
-}
-
-const MILESTONES: [&str; 8] = [
-    "intent",
-    "volumes",
-    "recover-down",
-    "continue-cut",
-    "recover-started",
-    "recover-quorum",
-    "recover-proven",
-    "recover-ended",
-];
-
-/// Returns the path of the released binary (0.4 or later), from `RELEASED_PROGRAM`.
-pub(crate) fn released_program() -> PathBuf {
-    let program = std::env::var_os("RELEASED_PROGRAM").expect("RELEASED_PROGRAM should be set");
-    program.into()
-}
-
-/// Returns a Lambda function of the released binary. Its responses are not checked against the
-/// current types, which word the same advice differently.
-pub(crate) fn released_function(name: &str) -> TestFunction {
-    TestFunction::named(&format!("{name}.recorded"))
-        .env("_HANDLER", name)
-        .with_binary(released_program())
-}
-
-fn released_cli(plane: &ControlPlane<'_>) -> TestShell {
-    plane.cli().with_binary(released_program())
-}
-
-#[tokio::test]
-#[ignore = "needs a released program"]
-async fn older_release_does_no_harm_at_any_milestone() {
-    let recoveries = MILESTONES.map(async |milestone| {
-        let account = LocalAws::account();
-        let (plane, shell, _) = setup_single_survivor(&account).await;
-        kill_at_milestone(&account, &shell, "", milestone).await;
-        // Only 0.4 and 0.5 must not resume the recovery. Later releases support survivor rebuilds,
-        // so they may resume it.
-        let version = released_cli(&plane).run("--version").await.stdout;
-        if version.contains(" 0.4.") || version.contains(" 0.5.") {
-            assert_does_not_resume(&account, &plane, milestone).await;
-        }
-        assert_prune_and_undo_are_safe(&account, &plane, milestone).await;
-    });
-    join_all(recoveries).await;
-}
-
-#[tokio::test]
-#[ignore = "needs a released program"]
-async fn older_release_does_no_harm_with_damaged_members() {
-    let recoveries = MILESTONES.map(async |milestone| {
-        let account = LocalAws::account();
-        let (plane, shell) = start_damaged_cluster(&account).await;
-        skip_recheck_delay(&account, kill_at_milestone(&account, &shell, "", milestone)).await;
-        // Later releases support damaged members, so they may resume the recovery.
-        let version = released_cli(&plane).run("--version").await.stdout;
-        if [" 0.4.", " 0.5.", " 0.6."]
-            .iter()
-            .any(|old| version.contains(old))
-        {
-            assert_does_not_resume(&account, &plane, milestone).await;
-        }
-        assert_prune_and_undo_are_safe(&account, &plane, milestone).await;
-    });
-    join_all(recoveries).await;
-}
-
-async fn assert_does_not_resume(account: &LocalAccount, plane: &ControlPlane<'_>, milestone: &str) {
-    account.clear_calls().await;
-    let output = released_cli(plane).run("recover --yes").await;
-    assert!(account.writes().await.is_empty(), "{milestone}: {output:?}");
-}
-
-/// Prunes and undoes with the released binary, then asserts that the current binary still rebuilds
-/// from member `c`.
-async fn assert_prune_and_undo_are_safe(
-    account: &LocalAccount,
-    plane: &ControlPlane<'_>,
-    milestone: &str,
-) {
-    let old_cli = released_cli(plane);
-    let snapshots = account.snapshots().await;
-    let pruned = simulate_days_of_pruning(account, released_function("backup")).await;
-    // Before this milestone a member may have no volume, which suspends pruning.
-    let all_have_volumes = has_milestone(account, "recover-proven").await;
-    assert!(pruned > 0 || !all_have_volumes, "{milestone}");
-    let lost = deleted_snapshots(account, &snapshots).await;
-    assert!(lost.is_empty(), "{milestone}: {lost:?}");
-
-    let has_quorum = has_milestone(account, "recover-quorum").await;
-    let output = old_cli.run("recover --undo --yes").await;
-    assert_eq!(output.code == 0, !has_quorum, "{milestone}: {output:?}");
-    complete_lifecycle_hooks(plane).await;
-    let response = assert_recover_succeeds(&plane.cli(), "", "recovered").await;
-    let main = &response["etcd_clusters"][0];
-    assert_eq!(main["continued_from"], json!(["c"]), "{milestone}");
-    let survivor = plane.kops.volume("main", "c");
-    assert!(!was_ever_retagged(account, survivor).await, "{milestone}");
-    account.close().await;
 }

@@ -88,7 +88,7 @@ async fn create_hourly_points(account: &LocalAccount, set: &str) {
 }
 
 /// Plans a restore that replaces all volumes, and returns its `apply` event.
-pub(super) async fn plan_rollback(restore: &RunningFunction) -> Value {
+async fn plan_rollback(restore: &RunningFunction) -> Value {
     let event = main_event(
         json!({"mode": "plan", "recovery_point": format!("{DAY}11:00:00Z"), "replace": true}),
     );

@@ -19,7 +19,7 @@ async fn start_members(account: &LocalAccount) -> ControlPlane<'_> {
 }
 
 /// Runs the execution until it has called `action`, and no further.
-pub(super) async fn step_until_call(
+async fn step_until_call(
     account: &LocalAccount,
     execution: &mut SimulatedExecution<'_>,
     function: &RunningFunction,

@@ -9,7 +9,6 @@ use scenarios::resources::SimulatedSnapshot;
 use scenarios::tags::TagMap;
 
 use super::*;
-use crate::recover::survivors::released_function;
 
 /// Returns the event that the function suggests for the existing snapshots when it cannot plan,
 /// with the members' zones added.
@@ -156,24 +155,4 @@ async fn foreign_snapshot_set_requires_allow_unordered() {
     for volume in account.volumes().await {
         assert!(!volume.tags.contains_key("dlm:managed"), "{volume:?}");
     }
-}
-
-/// Version 0.10 planned to pass `dlm:managed` on, which is part of its plan's digest.
-#[tokio::test]
-#[ignore = "needs a released program"]
-async fn older_release_plans_dlm_restore_that_still_applies() {
-    let account = account_with_dlm_snapshots().await;
-    let start = async |function: TestFunction| {
-        let function = function.env("FOREIGN_SNAPSHOTS", "account");
-        function.account(&account).start().await
-    };
-    let current = start(TestFunction::named("restore")).await;
-    let released = start(released_function("restore")).await;
-    let event = suggested_event(&current).await;
-    let event = with_fields(&event, json!({"allow_unordered": true}));
-
-    let plan = released.invoke(event).await.unwrap();
-    let result = current.invoke(plan["apply"].clone()).await.unwrap();
-
-    assert!(is_accepted(&result), "{result:#}");
 }

@@ -130,6 +130,34 @@ fn foreign_snapshot_requires_setting_and_flag() {
     );
 }
 
+/// Version 0.10 planned to pass `dlm:managed` on, which is part of its plan's digest.
+#[test]
+fn plan_of_0_10_for_dlm_snapshot_still_applies() {
+    const TAGGED_AT_CUTOVER: &str = "16f14e84fedb49e2ed3fb3597ec8de73";
+    const TAGGED_AT_CREATION: &str = "6f8c575bf868a438510fb4351067c5cf";
+    const OTHER_PLAN: &str = "0123456789abcdef0123456789abcdef";
+    let snapshot = Snapshot {
+        size_gib: 20,
+        encrypted: true,
+        kms_key: Some("arn:key".to_owned()),
+        ..foreign_snapshot().with_tag("dlm:managed", "true")
+    };
+    let request =
+        with_zone(snapshot_request("snap-foreign", full_identity())).allow(AllowedRisk::Foreign);
+    let mut saved = plan_with_policy(ForeignSnapshots::Account, &request, snapshot.clone());
+
+    for (digest, expected) in [
+        (TAGGED_AT_CUTOVER, Vec::new()),
+        (TAGGED_AT_CREATION, Vec::new()),
+        (OTHER_PLAN, vec!["PlanChanged"]),
+    ] {
+        saved.apply.plan = Some(digest.to_owned());
+        let apply = parse_apply_event(&saved);
+        let applied = plan_with_policy(ForeignSnapshots::Account, &apply, snapshot.clone());
+        assert_eq!(refusal_kinds(&applied), expected, "{digest}");
+    }
+}
+
 #[test]
 fn missing_identity_fields_are_listed() {
     let member = "`member` (`<member>/<all members>`, e.g. `a/a,b,c`)";
