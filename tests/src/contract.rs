@@ -48,9 +48,6 @@ pub fn validate_response(function: &str, response: &Value) {
             match function {
                 $(stringify!($name) => assert_round_trips::<$name::Response>(response),)+
                 "console" => assert_round_trips::<status::Status>(response),
-                // Skip a release whose behavior is being recorded, because the `contract` types
-                // describe only the current version.
-                _ if function.ends_with(".recorded") => {}
                 _ => panic!("{function}: the response should be JSON: {response}"),
             }
         };
@@ -85,7 +82,7 @@ pub(crate) fn validate_notification(detail_type: &str, detail: &Value) {
 
 fn assert_round_trips<T: DeserializeOwned + Serialize>(value: &Value) {
     let parsed: T = parse_response(value.clone()).unwrap();
-    // A function's commands name its region. Those of the CLI and of earlier releases do not.
+    // A function's commands name its region. Those of the CLI do not.
     let is_from = |region| with_command_region(region, || json!(parsed)) == *value;
     if is_from(REGION) || is_from(STANDBY_REGION) {
         return;

@@ -1,24 +1,21 @@
-//! Backward compatibility tests. `tests/released` records the account state that each release
-//! produced and the input that it accepted (see its README). The current functions must handle all
-//! of it.
+//! Tests of stored data. `tests/released` records the account state and the files that each release
+//! produced (see its README). The current functions must handle all of it.
 
 mod accepted_data;
 pub(crate) mod cases;
-mod cli;
 mod executions;
-mod interfaces;
 mod joint;
 mod normalization;
 mod points;
-pub(crate) mod record;
+mod record;
 mod recoveries;
 mod replacements;
+mod resources;
 mod restores;
+mod saved_files;
 mod standby;
 mod tampering;
 mod verdicts;
-
-use std::path::Path;
 
 use scenarios::{LocalAccount, LocalAws, RunningFunction, TestFunction};
 use serde_json::{Value, json};

@@ -5,11 +5,11 @@ use scenarios::cli::TestShell;
 use super::*;
 use crate::backup::new_data::set_up_replaced_data;
 
-pub(super) async fn record(program: &Path) {
+pub(super) async fn record() {
     let account = LocalAws::account();
     set_up_replaced_data(&account).await;
     let before = account.dump_state().await;
-    let shell = TestShell::new(&account).with_binary(program.to_owned());
+    let shell = TestShell::new(&account);
     shell
         .run_json(&format!("backup --cluster {CLUSTER} --accept-data"))
         .await;

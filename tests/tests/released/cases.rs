@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::normalization::normalize;
 
 /// The kinds of fixtures, which are also their file names without `.json`.
-const FIXTURE_KINDS: [&str; 26] = [
+const FIXTURE_KINDS: [&str; 18] = [
     // An account with recovery points, and one with the points of version 0.1 after a migration.
     "points",
     "migrated",
@@ -36,22 +36,12 @@ const FIXTURE_KINDS: [&str; 26] = [
     "replacements",
     // The `undelete` command killed after some writes. Each case also has two etcd databases.
     "undeletes",
-    // CLI behavior that scripts rely on.
-    "flags",
-    "script",
-    "script-with-nodes",
-    // Interfaces that `accepted.py` and `lasting.py` in `tools/stack` extract from the source.
-    "events",
-    "parameters",
-    "variables",
-    "outputs",
+    // The stack's resources, which `accepted.py` and `lasting.py` in `tools/stack` extract.
     "resources",
     "lasting",
-    // The metrics that users' own alarms and dashboards can refer to.
-    "metrics",
 ];
 
-/// A recorded test case: state that a release produced, or input that it accepted.
+/// A recorded test case: state that a release produced.
 pub(crate) struct ReleasedCase {
     /// The release whose directory contains this case.
     pub(crate) version: String,
@@ -173,7 +163,7 @@ fn read(kind: &str) -> Vec<ReleasedCase> {
     cases
 }
 
-/// Formats JSON so that each flag, event, volume or snapshot is on one line.
+/// Formats JSON so that each event, volume or snapshot is on one line.
 fn format_json(value: &Value) -> String {
     const MAX_LINE_LEN: usize = 1500;
     let line = value.to_string();

@@ -13,18 +13,18 @@ use crate::recover::function::{
 use crate::recover::{check_final_state_per_group, is_restored};
 
 /// Records the events of a rollback and of a survivor rebuild.
-pub(super) async fn record(program: &Path) {
-    let rollback = record_events(program, &[], json!({"replace": true})).await;
-    let loss = record_events(program, &["a", "b"], json!({})).await;
+pub(super) async fn record() {
+    let rollback = record_events(&[], json!({"replace": true})).await;
+    let loss = record_events(&["a", "b"], json!({})).await;
     cases::add("executions", [rollback, loss]);
 }
 
 /// Records the `apply` event, the execution input and a `then` event, each with the control-plane
 /// state at that time.
-async fn record_events(program: &Path, lost: &[&str], request: Value) -> Value {
+async fn record_events(lost: &[&str], request: Value) -> Value {
     let account = LocalAws::account();
     let plane = start_control_plane(&account).await;
-    let shell = plane.cli().with_binary(program.to_owned());
+    let shell = plane.cli();
     shell.run_json("backup").await;
     plane.destroy_volumes("main", lost).await;
     let survivor = if lost.is_empty() {
@@ -36,7 +36,7 @@ async fn record_events(program: &Path, lost: &[&str], request: Value) -> Value {
     // immediately when the recording is loaded.
     let never_stops = json!({"shutdown_seconds": 36_000});
     plane.change_groups("master-c", never_stops).await;
-    let function = plane.recover_function().with_binary(program).start().await;
+    let function = plane.recover_function().start().await;
     let state =
         async |event: &Value| json!({"event": event, "control_plane": plane.dump_state().await});
 

@@ -5,7 +5,6 @@ use scenarios::resources::SimulatedVolume;
 use scenarios::{DiskFixture, KopsCluster, events};
 
 use super::cases::add;
-use super::record::recorded_function;
 use super::*;
 
 const POINT: &str = "2026-11-22T11:00:00Z";
@@ -17,7 +16,7 @@ pub(super) async fn record() {
     let account = LocalAws::account();
     account.freeze_clock("2026-11-21T12:00:00Z").await;
     let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
-    let start = async |name| recorded_function(name).account(&account).start().await;
+    let start = async |name| TestFunction::named(name).account(&account).start().await;
     account.freeze_clock("2026-11-22T11:00:02Z").await;
     let backup = start("backup").await;
     backup.invoke(events::scheduled(POINT)).await.unwrap();

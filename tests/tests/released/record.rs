@@ -1,7 +1,6 @@
 //! Records the account state that a release's functions produce. Run by `make record`.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use scenarios::cli::TestShell;
 use scenarios::{
@@ -11,36 +10,14 @@ use serde_json::{Value, json};
 
 use super::cases::{ReleasedCase, add, cases, find_equivalent, first_case};
 use super::{
-    CLUSTER, MEMBERS, accepted_data, cli, executions, interfaces, joint, load_account, main_event,
-    recoveries, replacements, standby, v0_1_points,
+    CLUSTER, MEMBERS, accepted_data, executions, joint, load_account, main_event, recoveries,
+    replacements, standby, v0_1_points,
 };
 
 const DAY: &str = "2026-11-22T";
 
-/// Returns the directory that contains the binary of the release being recorded.
-fn binaries_dir() -> PathBuf {
-    PathBuf::from(std::env::var_os("BINARIES").expect("BINARIES should be set"))
-}
-
-/// Returns the path of the binary of the release being recorded.
-pub(crate) fn program() -> PathBuf {
-    binaries_dir().join("etcd-backup")
-}
-
-/// Configures the named function from the release being recorded.
-pub(super) fn recorded_function(name: &str) -> TestFunction {
-    let dir = binaries_dir();
-    // Up to version 0.2, each function was a separate binary.
-    let binary = Some(dir.join(name)).filter(|binary| binary.exists());
-    // The `.recorded` suffix tells the harness not to validate the responses.
-    TestFunction::named(&format!("{name}.recorded"))
-        .with_binary(binary.unwrap_or_else(|| dir.join("etcd-backup")))
-        .env("AWS_LAMBDA_FUNCTION_NAME", name)
-        .env("_HANDLER", name)
-}
-
 async fn start_function(name: &str, account: &LocalAccount) -> RunningFunction {
-    recorded_function(name).account(account).start().await
+    TestFunction::named(name).account(account).start().await
 }
 
 /// Creates twelve hourly recovery points, verifies the latest and pins the third. The members' data
@@ -115,12 +92,10 @@ async fn record() {
     add("saved", [record_saved_files().await]);
     joint::record().await;
     standby::record().await;
-    cli::record(&program(), &points["account"]).await;
-    recoveries::record(&program()).await;
-    executions::record(&program()).await;
-    replacements::record(&program()).await;
-    accepted_data::record(&program()).await;
-    interfaces::record_metrics();
+    recoveries::record().await;
+    executions::record().await;
+    replacements::record().await;
+    accepted_data::record().await;
     record_source_cases();
 }
 
@@ -131,10 +106,7 @@ fn record_source_cases() {
     let printed = std::fs::read_to_string(path).unwrap();
     for line in printed.lines() {
         let kinds: BTreeMap<String, Vec<Value>> = serde_json::from_str(line).unwrap();
-        for (kind, mut values) in kinds {
-            if kind == "events" {
-                values.extend(interfaces::events_without_files());
-            }
+        for (kind, values) in kinds {
             add(&kind, values);
         }
     }
@@ -166,7 +138,7 @@ async fn record_migration() -> Value {
 async fn record_saved_files() -> Value {
     let account = LocalAws::account();
     create_hourly_points(&account, "3.5-skewed-1").await;
-    let shell = TestShell::new(&account).with_binary(program());
+    let shell = TestShell::new(&account);
     let mut recorded = json!({"account": account.dump_state().await});
     let plan = format!("plan --cluster {CLUSTER} --etcd-cluster main --replace");
     for (name, command) in [

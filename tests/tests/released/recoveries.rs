@@ -25,12 +25,12 @@ pub(super) async fn start_control_plane(account: &LocalAccount) -> ControlPlane<
         .await
 }
 
-/// Records the state that `program` leaves when killed in each phase of a rollback, of its undo,
+/// Records the state that the CLI leaves when killed in each phase of a rollback, of its undo,
 /// and of a recovery from volume loss.
-pub(super) async fn record(program: &Path) {
+pub(super) async fn record() {
     let account = LocalAws::account();
     let plane = start_control_plane(&account).await;
-    let shell = plane.cli().with_binary(program.to_owned());
+    let shell = plane.cli();
     shell.run_json("backup").await;
     let old_volumes = live_volumes(&plane).await;
     let rollback = kill_in_each_phase(&account, &plane, &shell, "recover --replace --yes").await;
@@ -38,7 +38,7 @@ pub(super) async fn record(program: &Path) {
 
     let account = LocalAws::account();
     let plane = start_control_plane(&account).await;
-    let shell = plane.cli().with_binary(program.to_owned());
+    let shell = plane.cli();
     account.set_clock_lag(60).await;
     shell.run_json("backup").await;
     account.set_clock_lag(0).await;

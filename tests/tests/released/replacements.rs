@@ -38,13 +38,13 @@ async fn step_until_call(
 
 /// Records the replacement of member `b`, whose volume has failed: the `apply` event and the `then`
 /// event after each change, each with the control-plane state at that time.
-pub(super) async fn record(program: &Path) {
+pub(super) async fn record() {
     let account = LocalAws::account();
     let plane = start_members(&account).await;
-    let shell = plane.cli().with_binary(program.to_owned());
+    let shell = plane.cli();
     shell.run_json("backup").await;
     fail_volume(&account, &plane).await;
-    let function = plane.recover_function().with_binary(program).start().await;
+    let function = plane.recover_function().start().await;
     let state =
         async |event: &Value| json!({"event": event, "control_plane": plane.dump_state().await});
 

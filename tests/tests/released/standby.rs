@@ -6,7 +6,6 @@ use scenarios::events::scheduled;
 use scenarios::resources::SimulatedSnapshot;
 use scenarios::{DiskFixture, KopsCluster, REGION, STANDBY_REGION};
 
-use super::record::recorded_function;
 use super::restores::volumes_by_member;
 use super::*;
 use crate::copy::regions::snapshots;
@@ -46,13 +45,7 @@ async fn send_at(
     response.unwrap_or_else(|error| panic!("at {time}: {error}"))
 }
 
-/// Configures a standby function of the release being recorded.
-fn recorded_in_standby(name: &str) -> TestFunction {
-    recorded_function(name).in_standby()
-}
-
-/// Configures a standby function of the current version.
-fn current_in_standby(name: &str) -> TestFunction {
+fn standby_function(name: &str) -> TestFunction {
     TestFunction::named(name).in_standby()
 }
 
@@ -128,14 +121,14 @@ async fn record_copies(source: &LocalAccount, standby: &LocalAccount) -> Value {
     source.freeze_clock(CLUSTER_CREATED).await;
     let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]);
     cluster.create(source).await;
-    let backup = recorded_function("backup");
+    let backup = TestFunction::named("backup");
     send_at(source, backup, SOURCE_POINT, scheduled(SOURCE_POINT)).await;
     put_staged_disks(source, SOURCE_POINT).await;
 
-    let copy = recorded_in_standby("copy");
+    let copy = standby_function("copy");
     send_at(standby, copy, COPIED, scheduled(COPIED)).await;
     let event = main_event(json!({"source_region": REGION}));
-    send_at(standby, recorded_in_standby("verify"), COPIED, event).await;
+    send_at(standby, standby_function("verify"), COPIED, event).await;
 
     let (originals, copies) = (dump_region(source).await, dump_region(standby).await);
     json!({"owner": source.id(), "source": originals, "standby": copies})
@@ -144,7 +137,7 @@ async fn record_copies(source: &LocalAccount, standby: &LocalAccount) -> Value {
 /// Records the events of a failover onto kops' blank volumes, and the standby after the plan,
 /// between the stages, and after its first verified backup.
 async fn record_failover(standby: &LocalAccount) -> Value {
-    let restore = || recorded_in_standby("restore");
+    let restore = || standby_function("restore");
     standby.freeze_clock(BLANK_VOLUMES_CREATED).await;
     let blank = KopsCluster::builder(CLUSTER).zones(ZONES).etcd(["main"]);
     blank.create(standby).await;
@@ -159,11 +152,11 @@ async fn record_failover(standby: &LocalAccount) -> Value {
 
     let then = without_nodes(&first["then"]);
     send_at(standby, restore(), SECOND_STAGE, then).await;
-    let backup = recorded_in_standby("backup");
+    let backup = standby_function("backup");
     send_at(standby, backup, STANDBY_POINT, scheduled(STANDBY_POINT)).await;
     put_staged_disks(standby, STANDBY_POINT).await;
     let event = main_event(json!({"source_region": STANDBY_REGION}));
-    send_at(standby, recorded_in_standby("verify"), STANDBY_POINT, event).await;
+    send_at(standby, standby_function("verify"), STANDBY_POINT, event).await;
     let backed_up = dump_region(standby).await;
 
     json!({
@@ -175,7 +168,7 @@ async fn record_failover(standby: &LocalAccount) -> Value {
 
 /// Runs the second stage, and asserts that each member's only volume comes from its copy.
 async fn assert_second_stage_finishes(standby: &LocalAccount, then: &Value, version: &str) {
-    let restore = current_in_standby("restore");
+    let restore = standby_function("restore");
     let result = send_at(standby, restore, SECOND_STAGE, without_nodes(then)).await;
     assert!(is_accepted(&result), "{version}: {result:#}");
 
@@ -207,7 +200,7 @@ async fn released_copies_are_trusted_and_not_repeated() {
 
         // A run fails if it does not trust a copy. A manual run ignores the copy interval.
         for event in [scheduled(NEXT_COPY_RUN), json!({})] {
-            let run = send_at(&standby, current_in_standby("copy"), NEXT_COPY_RUN, event).await;
+            let run = send_at(&standby, standby_function("copy"), NEXT_COPY_RUN, event).await;
             assert_eq!(run["copies"], json!([]), "{}", recorded.version);
             assert_eq!(run["warnings"], json!([]), "{}", recorded.version);
         }
@@ -225,7 +218,7 @@ async fn new_copy_keeps_released_description_and_tags() {
     let source = LocalAws::account();
     load_region(&source, &recorded, &recorded["source"]).await;
 
-    let copy = current_in_standby("copy");
+    let copy = standby_function("copy");
     send_at(&source, copy, COPIED, scheduled(COPIED)).await;
 
     let copies = standby_snapshots(&source).await;
@@ -246,7 +239,7 @@ async fn new_copy_keeps_released_description_and_tags() {
 async fn released_copies_are_restored_without_their_originals() {
     for recorded in cases("copies") {
         let standby = load_standby(&recorded, &recorded["standby"]).await;
-        let restore = || current_in_standby("restore");
+        let restore = || standby_function("restore");
         let zones = json!({"a": ZONES[0], "b": ZONES[1], "c": ZONES[2]});
         let event = main_event(json!({"source_region": REGION, "zones": zones}));
 
@@ -263,7 +256,7 @@ async fn saved_apply_event_starts_or_repeats_first_stage_of_failover() {
     for recorded in cases("failovers") {
         for state in ["planned", "between"] {
             let standby = load_standby(&recorded, &recorded[state]).await;
-            let restore = current_in_standby("restore");
+            let restore = standby_function("restore");
 
             let first = send_at(&standby, restore, FIRST_STAGE, recorded["apply"].clone()).await;
 
@@ -286,7 +279,7 @@ async fn saved_undo_event_brings_back_blank_volumes() {
         let planned = load_standby(&recorded, &recorded["planned"]).await;
         let before = planned.volumes().await;
         let standby = load_standby(&recorded, &recorded["between"]).await;
-        let restore = current_in_standby("restore");
+        let restore = standby_function("restore");
 
         send_at(&standby, restore, SECOND_STAGE, recorded["undo"].clone()).await;
 
@@ -304,7 +297,7 @@ async fn backup_after_released_failover_is_linked_to_copies() {
         let mut state = recorded["backed_up"].clone();
         state["volumes"] = json!([]);
         let standby = load_standby(&recorded, &state).await;
-        let restore = current_in_standby("restore");
+        let restore = standby_function("restore");
 
         let plan = send_at(&standby, restore, NEXT_STANDBY_POINT, main_event(json!({}))).await;
 
@@ -319,7 +312,7 @@ async fn backup_after_released_failover_is_linked_to_copies() {
 async fn new_backup_of_restored_volume_keeps_released_volume_tag() {
     let recorded = cases("failovers").pop().unwrap();
     let standby = load_standby(&recorded, &recorded["backed_up"]).await;
-    let (backup, event) = (current_in_standby("backup"), scheduled(NEXT_STANDBY_POINT));
+    let (backup, event) = (standby_function("backup"), scheduled(NEXT_STANDBY_POINT));
 
     send_at(&standby, backup, NEXT_STANDBY_POINT, event).await;
 

@@ -8,7 +8,6 @@ use futures::future::join_all;
 use super::crashes::{assert_application_restored, create_application, kill_after_writes};
 use super::*;
 use crate::released::cases::{add, cases, new_version, version_dir};
-use crate::released::record;
 
 /// The names of two etcd databases: one saved before the deletion, and one saved after the killed
 /// undeletes left objects unfinished. The fixtures store both gzipped.
@@ -26,8 +25,7 @@ async fn record() {
     let cluster = LocalKubernetes::start(KubernetesOptions::default()).await;
     let mut namespaces = Vec::new();
     for writes in [1, 4, 7, 10, 13, 16, 19] {
-        let mut ns = TestNamespace::connect(&cluster, &format!("killed-{writes}"));
-        ns.shell = ns.shell.with_binary(record::program());
+        let ns = TestNamespace::connect(&cluster, &format!("killed-{writes}"));
         ns.create(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": ns.name}}))
             .await;
         ns.wait_for("serviceaccounts/default", Value::is_object)
@@ -51,17 +49,14 @@ async fn record() {
     for (ns, writes, mut state) in namespaces {
         assert!(
             kill_after_writes(&ns, &ns.undelete_args(), writes).await,
-            "the released binary should make at least {writes} writes"
+            "the CLI should make at least {writes} writes"
         );
         state.remove(ROOT_CA_CONFIG_MAP);
         markers.extend(unfinished_markers(&ns).await);
         states.insert(ns.name, state);
     }
     cluster.save(UNFINISHED_DB.as_ref()).await;
-    assert!(
-        !markers.is_empty(),
-        "the released binary should leave a marker"
-    );
+    assert!(!markers.is_empty(), "the CLI should leave a marker");
     // Record a case only if it has a marker that no recorded case has. Other differences mean
     // nothing, because both the markers left by a kill and the controllers' writes are partly
     // random.
