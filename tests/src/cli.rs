@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use axum::body::Bytes;
 use axum::extract::{Path as UrlPath, State};
@@ -283,26 +283,12 @@ impl LambdaApiStub {
         Self::listen(router).await
     }
 
-    /// Serves canned responses in order. A response with an `errorType` is returned as a function
-    /// error.
-    pub async fn with_responses(responses: Vec<Value>) -> Self {
-        let responses = Arc::new(Mutex::new(responses.into_iter()));
-        let next = async move || {
-            let response = responses
-                .lock()
-                .expect("the lock should not be poisoned")
-                .next()
-                .expect("a response should remain");
-            (
-                response
-                    .get("errorType")
-                    .map(|_| [("X-Amz-Function-Error", "Unhandled")]),
-                Json(response),
-            )
-        };
+    /// Answers every invocation with `response`.
+    pub async fn with_response(response: Value) -> Self {
+        let respond = move || std::future::ready(Json(response));
         Self::listen(
             Router::new()
-                .route("/2015-03-31/functions/{name}/invocations", post(next))
+                .route("/2015-03-31/functions/{name}/invocations", post(respond))
                 .fallback(async || not_found()),
         )
         .await

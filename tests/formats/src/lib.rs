@@ -1,5 +1,5 @@
-//! Values serialized by released versions. The `0.8` folder has every field and enum variant of
-//! that version, and each later folder has those that its version added.
+//! Events and stored values that released versions serialized. The `0.8` folder has every field and
+//! enum variant of that version, and each later folder has those that its version added.
 //!
 //! The fixtures in `tests/released` leave many fields empty, and `#[serde(default)]` ignores a
 //! missing field, so they would not detect a rename. Never edit these files to make a test pass.

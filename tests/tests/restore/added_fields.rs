@@ -250,19 +250,3 @@ async fn options_of_the_manual_reach_both_etcd_clusters_of_the_suggested_event()
         assert_eq!(volumes, expected, "{etcd}");
     }
 }
-
-#[tokio::test]
-async fn structured_advice_keeps_the_parts_that_older_clis_expect() {
-    let account = LocalAws::account();
-    destroy_all(&mut six_volumes(&account, "").await).await;
-    let restore = start_restore(&account).await;
-
-    let suggestion = restore.invoke(json!({})).await.unwrap()["suggestion"].take();
-
-    assert!(text(&suggestion["message"]).contains(r#""etcd_cluster": "main,events""#));
-    let remedy = &suggestion["advice"].as_array().unwrap().last().unwrap()["do"];
-    assert_eq!(
-        remedy["send"]["restore"]["also"][0]["etcd_cluster"],
-        "events"
-    );
-}

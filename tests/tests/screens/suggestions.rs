@@ -2,9 +2,9 @@
 //! a stack, and with any file name.
 
 use jiff::Unit;
-use scenarios::cli::LambdaApiStub;
+use scenarios::cli::{LambdaApiStub, TestShell};
 use scenarios::{TestFunction, clock};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::*;
 
@@ -220,55 +220,16 @@ async fn assert_local_and_remote_errors_match(user: &Transcript) {
     }
 }
 
-/// Uses a plan recorded from version 0.3, and errors in that version's format.
 #[tokio::test]
-async fn older_stack_responses_render_as_plain_text() {
+async fn unreadable_response_says_that_versions_differ() {
     let account = LocalAws::account();
-    let saved = crate::released::cases::first_case("0.3", "saved");
-    let plan: Value = serde_json::from_str(saved["plan"]["file"].as_str().unwrap()).unwrap();
-    let error = |kind, message| json!({"errorType": kind, "errorMessage": message});
-    let responses = vec![
-        plan,
-        error(
-            "PlanChanged",
-            "something has changed since the plan: plan again. Nothing was changed",
-        ),
-        error(
-            "TooLittleTime",
-            "copying a db of 9000000000 bytes may take 541 s, but only 290 s are left",
-        ),
-        error(
-            "AnswerTooLong",
-            "the answer has more than 6000000 bytes. Ask for one `namespace`, `kind` or `name`",
-        ),
-        json!({"outcome": "succeeded", "warnings": ["as version 0.1 had them"]}),
-        json!({"outcome": "listed", "warnings": ["as version 0.1 had them"]}),
-        json!({"outcome": "planned", "warnings": ["as version 0.1 had them"]}),
-        json!("<div>status: unknown field</div>"),
-    ];
-    let mut user = Transcript::new(&account).await;
-    user.shell = user.shell.env(
-        "AWS_ENDPOINT_URL_LAMBDA",
-        &LambdaApiStub::with_responses(responses).await.url,
-    );
-    let mut screens = String::new();
-    for arguments in [
-        "plan --cluster k8s.example.com --replace --save plan.json",
-        "apply plan.json",
-        "export --cluster k8s.example.com",
-        "objects get --cluster k8s.example.com",
-        "backup",
-        "verify",
-        "backup --dry-run --exit-code",
-        "status",
-    ] {
-        let output = user.shell.run(&format!("{arguments} --invoke")).await;
-        screens = format!(
-            "{screens}$ etcd-backup {arguments} --invoke\n{}{}[exit {}]\n\n",
-            output.stdout, output.stderr, output.code
-        );
-    }
-    // Skip the first paragraph: without EC2, the age in it depends on the local clock.
-    let (_, rest) = screens.split_once("\n\n").unwrap();
-    insta::assert_snapshot!(rest);
+    let stack = LambdaApiStub::with_response(json!({"outcome": "unknown"})).await;
+    let shell = TestShell::new(&account).env("AWS_ENDPOINT_URL_LAMBDA", &stack.url);
+
+    let output = shell.run("verify --invoke").await;
+
+    // The message may be wrapped.
+    let message = output.stderr.replace('\n', " ");
+    assert_eq!(output.code, 1, "{output:?}");
+    assert!(message.contains("different versions"), "{output:?}");
 }

@@ -4,10 +4,10 @@
 mod explanation;
 mod fields_screen;
 mod flags;
+#[cfg(test)]
+mod json_tests;
 mod pinning;
 mod proposer;
-#[cfg(test)]
-mod released_formats;
 mod same_name;
 mod screen;
 mod time_range;

@@ -227,7 +227,7 @@ async fn read_setting(functions: &LambdaClient, function: &str, name: &str) -> S
 }
 
 #[cfg(test)]
-mod released_formats {
+mod json_tests {
     use serde_json::json;
 
     use super::*;

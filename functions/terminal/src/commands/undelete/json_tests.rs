@@ -1,4 +1,4 @@
-//! Checks that the JSON output of `undelete` matches that of version 0.8.
+//! Pins the `--json` output of `undelete`, which has no schema.
 
 use etcd_backup_contract::objects::Named;
 use etcd_backup_kubernetes::undelete::UnrestoredObject;
