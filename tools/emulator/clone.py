@@ -30,9 +30,9 @@ class CommandFailed(AssertionError):
 class Clone:
     """A temporary copy of the files that SAM reads."""
 
-    def __init__(self, account: EmulatorTestCase, commit: str | None = None, binary: str | None = None) -> None:
-        """By default, the clone has the working tree's files, and its functions run the binary under test."""
-        self.binary = binary or os.environ["TESTED_PROGRAM"]
+    def __init__(self, account: EmulatorTestCase, commit: str | None = None) -> None:
+        """By default, the clone has the working tree's files. Its functions run the binary under test."""
+        self.binary = os.environ["TESTED_PROGRAM"]
         self.folder = Path(tempfile.mkdtemp(prefix="clone-", dir=account.folder))
         if commit:
             self.copy_commit(commit)

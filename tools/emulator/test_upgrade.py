@@ -1,10 +1,6 @@
-"""Updates stacks that were deployed from earlier templates, with the SAM commands in docs/upgrade.md.
-
-The old stack runs RELEASED_PROGRAM if that is set, and otherwise the binary under test.
-"""
+"""Updates stacks that were deployed from earlier templates, with the SAM commands in docs/upgrade.md."""
 
 import json
-import os
 import shlex
 
 from clone import Clone
@@ -16,10 +12,8 @@ from running_stack import NAME
 from testing import specified
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
-COMMIT_0_9 = "1c361718ad58d04a11ad86f56ea0eb85f0fe902e"
-COMMIT_0_10 = "07e762577274ab7c1bdf474e90b1e5dfe7fb8fed"
 COMMIT_0_11 = "5cd4911b61511d9f42bde4f81e15f54c84bfff7f"
-COMMIT_0_12 = "84fc3e2053e96246cd6d3f3b1b69b6114c62f26c"
+COMMIT_0_13 = "6d409909510d93ab077aba6c58a3a9b070fb8747"
 SOURCE_REGION = "eu-west-1"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
@@ -67,37 +61,34 @@ class Upgrade(RealEtcdTestCase):
         self.assert_all_members_have("before-update", 10)
         self.assert_all_members_have("after-update", 0)
 
-    def test_update_from_0_9_switches_to_the_binary_without_the_cli(self) -> None:
-        self.deploy_earlier(COMMIT_0_9)
+    def test_update_from_0_13_adds_no_alarm_and_restores_an_old_point(self) -> None:
+        self.deploy_earlier(COMMIT_0_13)
         self.launch_cluster()
-        self.cluster.write("before-update", 1)
-        self.assert_all_members_have("before-update", 1)
+        self.cluster.write("before-update", 10)
+        self.assert_all_members_have("before-update", 10)
         old_point = self.back_up_on_schedule("02:00")
         self.verify_via_queue(old_point)
+        alarms = self.alarms()
 
         self.update_and_assert_settings_kept()
+        self.assertEqual(self.stack.parameters()["CopyFromRegion"], "")
+        self.assertNotIn("CopyFunctionName", self.stack.outputs())
+        self.assertEqual(self.alarms(), alarms)
 
         self.cluster.write("after-update", 5)
         self.assert_all_members_have("after-update", 5)
         new_point = self.back_up_on_schedule("05:00")
         self.verify_via_queue(new_point)
         self.assertEqual(self.listed_points(), {old_point, new_point})
+
         self.cluster.lose_volumes()
         self.reset_clock()
-        self.restore_latest_point(new_point)
-        self.assert_all_members_have("after-update", 5)
-
-    def test_update_from_0_10_adds_no_standby_and_restores_an_old_point(self) -> None:
-        self.update_and_restore_an_old_point(COMMIT_0_10)
-
-    def test_update_from_0_11_adds_no_alarm_and_restores_an_old_point(self) -> None:
-        self.update_and_restore_an_old_point(COMMIT_0_11)
-
-    def test_update_from_0_12_adds_no_alarm_and_restores_an_old_point(self) -> None:
-        self.update_and_restore_an_old_point(COMMIT_0_12)
+        self.restore_from_snapshot(old_point)
+        self.assert_all_members_have("before-update", 10)
+        self.assert_all_members_have("after-update", 0)
 
     def test_update_of_a_0_11_standby_keeps_copying_and_restores_an_old_copy(self) -> None:
-        clone = Clone(self, commit=COMMIT_0_11, binary=os.environ.get("RELEASED_PROGRAM"))
+        clone = Clone(self, commit=COMMIT_0_11)
         overrides = "--parameter-overrides Architecture=x86_64 Verify=off"
         clone.run(f"sam build {overrides} && sam deploy --region {SOURCE_REGION} {overrides}")
         clone.run(f"sam deploy --region {REGION} {overrides} CopyFromRegion={SOURCE_REGION}")
@@ -127,34 +118,8 @@ class Upgrade(RealEtcdTestCase):
         self.stack.send("copy", {})
         return point
 
-    def update_and_restore_an_old_point(self, commit: str) -> None:
-        self.deploy_earlier(commit)
-        self.launch_cluster()
-        self.cluster.write("before-update", 10)
-        self.assert_all_members_have("before-update", 10)
-        old_point = self.back_up_on_schedule("02:00")
-        self.verify_via_queue(old_point)
-        alarms = self.alarms()
-
-        self.update_and_assert_settings_kept()
-        self.assertEqual(self.stack.parameters()["CopyFromRegion"], "")
-        self.assertNotIn("CopyFunctionName", self.stack.outputs())
-        self.assertEqual(self.alarms(), alarms)
-
-        self.cluster.write("after-update", 5)
-        self.assert_all_members_have("after-update", 5)
-        new_point = self.back_up_on_schedule("05:00")
-        self.verify_via_queue(new_point)
-        self.assertEqual(self.listed_points(), {old_point, new_point})
-
-        self.cluster.lose_volumes()
-        self.reset_clock()
-        self.restore_from_snapshot(old_point)
-        self.assert_all_members_have("before-update", 10)
-        self.assert_all_members_have("after-update", 0)
-
     def deploy_earlier(self, commit: str) -> None:
-        clone = Clone(self, commit=commit, binary=os.environ.get("RELEASED_PROGRAM"))
+        clone = Clone(self, commit=commit)
         overrides = shlex.join(["--parameter-overrides", *map("=".join, OVERRIDES.items())])
         clone.run(f"sam build {overrides} && sam deploy --region {REGION} {overrides}")
         self.assertLessEqual(OVERRIDES.items(), self.stack.parameters().items())

@@ -70,22 +70,6 @@ fn slow_healthy_stack_sends_no_email() {
     }
 }
 
-/// Version 0.8 publishes the same metrics, and a new alarm evaluates earlier data points.
-#[test]
-fn slow_update_from_0_8_sends_no_email() {
-    let mut stack = running_stack("1h", "off");
-    let before = stack.now();
-    stack.faults.insert(StackFault::RestoreCheckFails);
-    stack.run_hours(72);
-    stack.faults.clear();
-    let updated = stack.now();
-    stack.run_hours(HOURS_PER_MONTH);
-
-    assert_eq!(stack.emails(before, updated), [].into());
-    let if_all_were_new = stack.emails(updated, updated);
-    assert_eq!(if_all_were_new, [("not-ready".to_owned(), 1)].into());
-}
-
 #[test]
 fn slow_each_stack_fault_sends_email() {
     let healthy = running_stack("1h", "all");

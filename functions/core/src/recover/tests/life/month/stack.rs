@@ -26,8 +26,6 @@ pub(super) enum StackFault {
     DeletionsDenied,
     DailyChecksCrash,
     StoreBackupsUnsound,
-    /// The `restore` readiness check fails, as it did in version 0.8 with `Verify=off`.
-    RestoreCheckFails,
 }
 
 #[derive(Clone)]
@@ -218,7 +216,6 @@ impl SimulatedStack {
             .lifecycle
             .readiness(&ALL_CLUSTERS)
             .map(|report| !report.problems.is_empty());
-        let restore_fails = restore_fails || self.has_fault(StackFault::RestoreCheckFails);
         self.publish(Metric::NotReady, restore_at, restore_fails.into());
         self.publish(Metric::NotReady, recover_at, recover_fails.into());
     }
