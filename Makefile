@@ -1,7 +1,7 @@
 # Common targets. Run `make` to list them. Other targets and the individual steps are in tools/make.
 
 .DEFAULT_GOAL := help
-.PHONY: help help-tools demo tour quick test test-long fmt simulation tables release audit check-tools check-build-tools
+.PHONY: help help-tools demo quick test test-long fmt simulation tables release audit check-tools check-build-tools
 
 # Order matters: each file uses variables from earlier ones.
 include tools/make/cargo.mk
@@ -18,9 +18,6 @@ demo: check-build-tools ## Runs backups, pruning, a restore, the optional recove
 	@echo "Building the demo. The first build also compiles the AWS SDK, which takes several minutes."
 	@$(TOGETHER) local-aws build-demo
 	@$(TARGET)/debug/demo
-
-# Alias used in the docs of earlier releases.
-tour: demo
 
 # Compiles and lints, in one pass, the crates that do not need the AWS SDK. `make test` also lints and runs the tests
 # that read whole volumes, and tries more random inputs.

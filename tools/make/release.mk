@@ -1,6 +1,6 @@
 # The steps of `make release`, and the recording of a release's compatibility fixtures.
 
-.PHONY: executables start-release package record
+.PHONY: executables start-release record
 
 # The architectures that `make release` builds for.
 ARCHITECTURES := arm64 x86_64
@@ -13,10 +13,6 @@ executables:
 
 start-release: ## Smoke-tests the binary in dist/ for this machine's architecture
 	@tools/stack/start-release
-
-# The target's name in version 0.1.
-package: ARCHITECTURES := $(or $(ARCHITECTURE),$(ARCHITECTURES))
-package: release
 
 # `make record` captures the state that this version leaves in an account, and the resources of its stack.
 SOURCE_CASES = $(abspath $(TARGET))/source-cases.jsonl
