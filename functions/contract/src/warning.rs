@@ -90,13 +90,11 @@ explained! {
     /// EC2 status checks could not be retrieved, so a stopped node or an impaired volume, node or
     /// zone would go unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
-        "Update the stack. For the CLI, allow `ec2:DescribeVolumeStatus` and \
-         `ec2:DescribeInstanceStatus`",
+        "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus`",
     /// A member's volume is detached, and its Auto Scaling group is missing or unreadable. The node
     /// may be stopped or being replaced.
     GroupsUnknown = "GroupsUnknown" =>
-        "Check that the nodes are running. Update the stack or, for the CLI, allow \
-         `autoscaling:DescribeAutoScalingGroups`",
+        "Check that the nodes are running. Allow `autoscaling:DescribeAutoScalingGroups`",
     /// A removed member's volume is still being backed up. A restore omits the member and retires
     /// the volume.
     VolumeLeftOver = "VolumeLeftOver" =>

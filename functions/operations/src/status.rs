@@ -99,9 +99,8 @@ pub async fn observe(
     let (mut listing, groups) = listed.map_err(|error| OperationError::external(error.message))?;
     match groups {
         Ok(groups) => listing.groups = groups,
-        // The roles of version 0.5 lack this permission.
         Err(error) if error.kind == AwsErrorKind::Denied => {
-            let advice = "Allow autoscaling:DescribeAutoScalingGroups, or update the stack";
+            let advice = "Allow autoscaling:DescribeAutoScalingGroups";
             listing.groups_error = Some(error.append_request_id(advice).to_string());
         }
         Err(error) => listing.groups_error = Some(error.to_string()),

@@ -19,9 +19,6 @@ use super::screen::{Screen, count, time_string, time_with_age};
 const MAX_LISTED_NAMES: usize = 3;
 /// The maximum number of kinds listed in one sentence.
 const MAX_LISTED_KINDS: usize = 8;
-/// Placeholder for a deletion's last revision, which version 0.5 of the Lambda function does not
-/// report.
-const UNKNOWN_END: i64 = 0;
 /// The maximum number of namespaces in a suggested command. Beyond that, the command selects by
 /// kind.
 const MAX_NAMESPACES: usize = 6;
@@ -75,11 +72,10 @@ impl RevisionRange {
         (!self.is_before_restore, time, *self.revisions.start())
     }
 
-    /// Returns a sort key for the end of the range, or for its start if the end is unknown.
+    /// Returns a sort key for the end of the range.
     pub(super) fn end_sort_key(&self) -> impl Ord + use<> {
         let time = self.until.filter(|_| self.is_before_restore);
-        let last = self.revisions.end().max(self.revisions.start());
-        (!self.is_before_restore, time, *last)
+        (!self.is_before_restore, time, *self.revisions.end())
     }
 
     fn overlaps(&self, other: &Self) -> bool {
@@ -124,7 +120,7 @@ impl<'l> LogBurst<'l> {
         Self {
             kind: What::Deleted,
             range: RevisionRange {
-                revisions: first..=deletion.last_revision.unwrap_or(UNKNOWN_END),
+                revisions: first..=deletion.last_revision,
                 since: deletion.time,
                 until: deletion.last_time.or(deletion.time),
                 is_before_restore: deletion.before_restore,
@@ -198,16 +194,7 @@ impl<'l> LogBurst<'l> {
 
     /// Renders the burst and the commands that revert it. `current` is the command being run.
     pub(super) fn render(&self, screen: &mut Screen, current: &CommandLine) {
-        let mut line = match *self.range.revisions.end() {
-            UNKNOWN_END => {
-                let before = Moment {
-                    revision: self.range.revisions.start() - 1,
-                    as_of: self.range.since,
-                };
-                undelete_command_at(current, before, self.range.is_before_restore)
-            }
-            _ => undelete_command(current).with_fields(&self.range.flags()),
-        };
+        let mut line = undelete_command(current).with_fields(&self.range.flags());
         let mut purpose = text![self.describe(), ". To revert that"];
         match self.kind {
             What::Created => return screen.paragraph(self.describe()),

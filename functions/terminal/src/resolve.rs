@@ -174,12 +174,6 @@ impl CliSession {
                 "Is the time zone right? {input} is {interpreted}."
             ));
         }
-        if newest_at(&listed.recovery_points, time).is_some_and(|point| point.taken.is_none()) {
-            self.spinner.note(
-                "The deployed stack is too old to report snapshot start times, so the chosen \
-                 recovery point may have been taken after the time you specified.",
-            );
-        }
         Ok((listed, time))
     }
 

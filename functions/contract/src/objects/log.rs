@@ -83,8 +83,7 @@ pub struct Deletion {
     /// The last revision before the first of these deletions began.
     pub revision: i64,
     /// The revision at which the last of these deletions began.
-    #[serde(default)]
-    pub last_revision: Option<i64>,
+    pub last_revision: i64,
     /// The deleted objects.
     pub objects: Vec<Named>,
     /// Whether etcd was restored after this deletion. If so, etcd may have used the same revision

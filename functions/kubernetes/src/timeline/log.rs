@@ -52,7 +52,7 @@ impl Timeline {
             time: incident.time,
             last_time: self.clock.time_at(last),
             revision: first - 1,
-            last_revision: Some(last),
+            last_revision: last,
             objects: incident.deleted.into_iter().map(Named::from).collect(),
             before_restore: scope.is_before_restore,
         }

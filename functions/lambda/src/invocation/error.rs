@@ -17,7 +17,7 @@ const MAX_ADVICE_BYTES: usize = MAX_ERROR_BYTES / 4;
 /// Maximum length of the text that precedes the JSON. A character can take up to four bytes.
 const MAX_MESSAGE_CHARS: usize = MAX_ERROR_BYTES / 8;
 /// The Lambda client context key with which a caller requests structured advice in errors. The
-/// advice is opt-in because it is noise to human readers. Older functions ignore the key.
+/// advice is opt-in because it is noise to human readers.
 pub const ADVICE_CONTEXT_KEY: &str = "etcd-backup/advice";
 /// The JSON field that holds the structured advice.
 const ERROR_FIELD: &str = "error";
@@ -78,7 +78,7 @@ fn advice_json(error: &OperationError, docs: &DocsBaseUrl) -> Option<Value> {
     Some(advice)
 }
 
-/// Decodes an error from a function of any version. This is the inverse of `encode_error`.
+/// Decodes a function's error. This is the inverse of `encode_error`.
 #[must_use]
 pub fn decode_error(error_type: &str, message: &str) -> OperationError {
     let Some(cause) = parse_cause(error_type) else {

@@ -100,19 +100,13 @@ async fn fetch_status(
     if session.options.invoke {
         let event = Event {
             status: Some(true),
-            ..event.clone()
+            ..event
         };
         let json = session.invoke("console", &event).await?;
-        // Up to version 0.3, the `console` function only renders views and responds with a string.
-        if !json.is_string() {
-            return Ok(ResponseWithJson {
-                response: parse_response(&json)?,
-                json,
-            });
-        }
-        session.spinner.note(
-            "The deployed stack is too old to report the status, so your own permissions are used.",
-        );
+        return Ok(ResponseWithJson {
+            response: parse_response(&json)?,
+            json,
+        });
     }
     let sdk = session.sdk().await?;
     let ec2 = Ec2Client::new(sdk, EC2_CONCURRENCY);

@@ -101,7 +101,7 @@ impl CliCommand for VerifyCommand {
                 .await?;
             session.related.current = CommandLine::from_request(event.clone());
         }
-        // A 0.9 stack would reject the field, and `verify` only returns it anyway.
+        // `verify` would only return this field, so the CLI applies it to the suggestion itself.
         let plan = event.plan.take_if(|plan| plan.is_plan());
         let plan = plan.as_deref();
         let ResponseWithJson { response, json } = session

@@ -22,8 +22,7 @@ pub(crate) async fn invoke(
         .map_err(|error| decode_error(&error.error_type, &error.message))
 }
 
-/// Deserializes a function's response. This can fail if the function is of a much older or newer
-/// version.
+/// Deserializes a function's response. This can fail if the function is of another version.
 pub(crate) fn parse_response<A: DeserializeOwned>(response: &Value) -> Result<A, OperationError> {
     A::deserialize(response).map_err(|_| {
         let reason =

@@ -8,8 +8,7 @@ use jiff::SignedDuration;
 use super::recovery_point::RecoveryPoint;
 use crate::model::ec2::slot::Slot;
 
-/// The request ID prefix that identifies a fresh point in snapshot descriptions. Earlier versions
-/// accept any ID, and treat the point as an ordinary manual backup.
+/// The request ID prefix that identifies a fresh point in snapshot descriptions.
 const REQUEST_PREFIX: &str = "fresh-";
 
 /// A fresh point and its predecessor are kept until a valid point is this much newer than the fresh

@@ -314,7 +314,7 @@ proptest! {
             let is_listed = if write.is_deletion() {
                 log.deletions.iter().any(|deletion| {
                     deletion.revision < write.revision
-                        && Some(write.revision) <= deletion.last_revision
+                        && write.revision <= deletion.last_revision
                         && deletion.objects.iter().any(|object| object.name == write.name)
                 })
             } else {

@@ -104,7 +104,7 @@ impl Ec2Client {
         Ok(response.volume_statuses.unwrap_or_default())
     }
 
-    /// Also tells which instances are not running. Older stacks' policies allow this call, unlike
+    /// Also tells which instances are not running. That needs no permission for
     /// `DescribeInstances`.
     async fn instance_statuses(&self, ids: Vec<String>) -> Result<Vec<InstanceStatus>, AwsError> {
         let call = self
@@ -181,13 +181,11 @@ fn volume_fault(status: &VolumeStatusInfo) -> Option<VolumeFault> {
     })
 }
 
-/// Explains why the status checks are unavailable. A denial gets specific advice, because the roles
-/// and policy of version 0.4 lack these permissions.
+/// Explains why the status checks are unavailable. A denial names both permissions.
 fn describe_status_error(error: &AwsError) -> String {
     if error.kind == AwsErrorKind::Denied {
-        let advice = format!(
-            "Allow ec2:{DESCRIBE_VOLUME_STATUS} and ec2:{DESCRIBE_INSTANCE_STATUS}, or update the stack"
-        );
+        let advice =
+            format!("Allow ec2:{DESCRIBE_VOLUME_STATUS} and ec2:{DESCRIBE_INSTANCE_STATUS}");
         error.append_request_id(advice).to_string()
     } else {
         error.to_string()

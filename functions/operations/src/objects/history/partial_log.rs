@@ -60,7 +60,7 @@ impl PartialObjectLog {
 pub(super) fn newest_burst(log: &Log, kind: What) -> Option<RangeInclusive<i64>> {
     if kind == What::Deleted {
         let deletion = log.deletions.first()?;
-        return Some(deletion.revision + 1..=deletion.last_revision?);
+        return Some(deletion.revision + 1..=deletion.last_revision);
     }
     let changes = log
         .changes

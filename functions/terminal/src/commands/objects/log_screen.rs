@@ -205,13 +205,8 @@ impl LogScreen<'_> {
     /// that everything was still fine at that time.
     fn suggest_revert_all(&self, screen: &mut Screen) {
         let incidents = || self.bursts.iter().filter(|burst| burst.is_incident());
-        let is_complete = self.log.gaps.is_empty()
-            && incidents().all(|burst| !burst.range.is_before_restore)
-            && self
-                .log
-                .deletions
-                .iter()
-                .all(|deletion| deletion.last_revision.is_some());
+        let is_complete =
+            self.log.gaps.is_empty() && incidents().all(|burst| !burst.range.is_before_restore);
         let is_scoped = self.current.has_flag(field!(objects.since)) && has_selection(self.current);
         let revisions = || incidents().map(|burst| &burst.range.revisions);
         if is_scoped

@@ -130,8 +130,6 @@ pub(crate) fn render_steps(screen: &mut Screen, all: &[Step], next: Option<Remed
             screen.steps(title, &all[..index], verbose);
             screen.paragraph(&all[index].what);
         }
-        // Older stacks return plain text, so the step that contains the command cannot be
-        // identified.
         _ => {
             screen.steps(NEXT_STEPS, all, WITH_DETAILS);
             screen.paragraph(text!["When you reach that step, ", next]);
