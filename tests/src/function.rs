@@ -14,8 +14,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use axum::body::Bytes;
-pub use binary::cli_path;
-pub(crate) use binary::profile_dir;
+pub(crate) use binary::{cli_path, profile_dir};
 pub use builder::TestFunction;
 pub(crate) use builder::{CERT_FILE_VAR, ROOT_CERT_PATH};
 pub use error::InvocationError;

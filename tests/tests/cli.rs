@@ -2,7 +2,6 @@
 
 use scenarios::cli::{LambdaApiStub, TestShell, save};
 use scenarios::contract::without_summary;
-use scenarios::function::cli_path;
 use scenarios::{KopsCluster, LocalAccount, LocalAws, TestFunction, events};
 use serde_json::{Value, json};
 
@@ -413,21 +412,6 @@ async fn disabled_metadata_service_is_not_queried() {
         output = shell.run("list") => assert!(output.code == 1 && output.stderr.contains("No AWS credentials"), "{output:?}"),
         _ = service.accept() => panic!("the CLI should not contact the instance metadata service"),
     }
-}
-
-#[tokio::test]
-async fn cli_binary_also_runs_as_a_function() {
-    let account = LocalAws::account();
-    KopsCluster::builder("k8s.example.com")
-        .create(&account)
-        .await;
-    let backup = TestFunction::named("backup")
-        .with_binary(cli_path())
-        .account(&account);
-
-    backup.start().await.invoke(json!({})).await.unwrap();
-
-    assert_eq!(account.snapshots().await.len(), 6);
 }
 
 #[tokio::test]

@@ -32,7 +32,7 @@ class Clone:
 
     def __init__(self, account: EmulatorTestCase, commit: str | None = None) -> None:
         """By default, the clone has the working tree's files. Its functions run the binary under test."""
-        self.binary = os.environ["TESTED_PROGRAM"]
+        self.binary = str(Path(os.environ["TESTED_PROGRAMS"], "etcd-backup-bootstrap"))
         self.folder = Path(tempfile.mkdtemp(prefix="clone-", dir=account.folder))
         if commit:
             self.copy_commit(commit)

@@ -15,8 +15,8 @@ $(if $(BESIDE),@echo "== $(1): $(BESIDE)"; $(TARGET)/debug/bench $(1) $(abspath 
 endef
 
 # `backup` runs against a rate-limited EC2 with 40 ms latency. `verify` and `export` read a 20 GiB volume at 20 ms per
-# block. `recover` compares the two binaries itself, as does `many` for one namespace. `history` needs version 0.5 or
-# later.
+# block. `recover` compares the two binaries itself, as does `many` for one namespace. BESIDE needs version 0.10 or
+# later, with its `-bootstrap` binary next to it.
 bench: check-tools local-aws stack-tools build-bench ## Measures time and memory; BESIDE=path compares with another binary
 	@cargo build --package etcd-backup-bootstrap --release --locked
 	@cargo build --package etcd-backup --release --locked

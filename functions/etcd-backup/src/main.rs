@@ -1,11 +1,8 @@
-//! The CLI. It also runs the functions on Lambda, because earlier versions deployed this binary.
+//! The CLI.
 
+use std::io;
 use std::process::ExitCode;
 
-fn main() -> Result<ExitCode, etcd_backup_lambda::Error> {
-    if !etcd_backup_lambda::is_on_lambda() {
-        return Ok(etcd_backup_terminal::run()?);
-    }
-    etcd_backup_lambda::serve()?;
-    Ok(ExitCode::SUCCESS)
+fn main() -> io::Result<ExitCode> {
+    etcd_backup_terminal::run()
 }

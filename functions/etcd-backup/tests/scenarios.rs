@@ -4,7 +4,7 @@
 use std::process::Command;
 
 #[test]
-fn start_outside_lambda_runs_the_cli() {
+fn version_flag_prints_the_version() {
     let output = Command::new(env!("CARGO_BIN_EXE_etcd-backup"))
         .arg("--version")
         .env_clear()

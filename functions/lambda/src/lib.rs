@@ -71,9 +71,7 @@ pub fn serve() -> Result<(), Error> {
 }
 
 async fn serve_named_function() -> Result<(), Error> {
-    let variable = |name| env::var(name).unwrap_or_default();
-    let name = &resolve_function_name(&variable("_HANDLER"), &variable("AWS_LAMBDA_FUNCTION_NAME"))
-        .to_owned();
+    let name = env::var("_HANDLER").unwrap_or_default();
     if name == "plan" {
         return run::serve::<RestoreService>(plan::read_config).await;
     }
@@ -93,32 +91,4 @@ pub fn describe_config(
         return ReadOnlyRestoreConfig::read(variable).map(|config| Some(format!("{config:?}")));
     }
     with_function!(function, F => <F as Operation>::Config::read(variable).map(|config| format!("{config:?}"))).transpose()
-}
-
-/// Returns the short name of the function to run, which is normally the handler name. Up to version
-/// 0.2, and during a stack update, the handler is `bootstrap`, so the last segment of the Lambda
-/// function name is used instead.
-fn resolve_function_name<'a>(handler: &'a str, name: &'a str) -> &'a str {
-    if handler.is_empty() || handler == "bootstrap" {
-        name.rsplit('-').next().unwrap_or(name)
-    } else {
-        handler
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::resolve_function_name;
-
-    #[test]
-    fn bootstrap_handler_falls_back_to_function_name() {
-        for (handler, name, expected) in [
-            ("plan", "etcd-volume-backup-restore", "plan"),
-            ("bootstrap", "etcd-volume-backup-verify", "verify"),
-            ("bootstrap", "backup-of-etcd-backup", "backup"),
-            ("", "console", "console"),
-        ] {
-            assert_eq!(resolve_function_name(handler, name), expected);
-        }
-    }
 }

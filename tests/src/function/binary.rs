@@ -8,18 +8,16 @@ pub(super) fn bootstrap_path() -> PathBuf {
 }
 
 /// Returns the path of the CLI under test.
-pub fn cli_path() -> PathBuf {
+pub(crate) fn cli_path() -> PathBuf {
     path("etcd-backup")
 }
 
 /// Returns the path of the binary built with the same profile and target directory as this
-/// executable. `TESTED_PROGRAM` overrides it, e.g. to check that a new test fails with a released
-/// build.
+/// executable. `TESTED_PROGRAMS` names another folder, e.g. to check that a new test fails with an
+/// earlier build.
 fn path(name: &str) -> PathBuf {
-    if let Some(program) = env::var_os("TESTED_PROGRAM") {
-        return program.into();
-    }
-    let path = profile_dir().join(name);
+    let folder = env::var_os("TESTED_PROGRAMS").map_or_else(profile_dir, PathBuf::from);
+    let path = folder.join(name);
     assert!(
         path.exists(),
         "there is no {}; run: cargo build",

@@ -11,14 +11,9 @@ use stand_in::{AwsStub, StubCall};
 /// The `backup` function's timeout in `template.yaml`, one minute below Lambda's maximum.
 const INVOCATION_TIMEOUT: Duration = Duration::from_mins(14);
 
-/// Returns the functions' binary that was built next to this CLI. Up to 0.9, that is the CLI itself.
+/// Returns the functions' binary that was built next to this CLI.
 pub(crate) fn function_binary(cli: &str) -> PathBuf {
-    let bootstrap = PathBuf::from(format!("{cli}-bootstrap"));
-    if bootstrap.exists() {
-        bootstrap
-    } else {
-        cli.into()
-    }
+    format!("{cli}-bootstrap").into()
 }
 
 /// Starts `binary` as a Lambda function with the given environment, pointed at the AWS stub.
