@@ -29,7 +29,7 @@ Metadata:
       - Label: {default: Tags on snapshots and restored volumes}
         Parameters: [SnapshotTags, VolumeTags, CopyLabels]
       - Label: {default: How the functions run}
-        Parameters: [Architecture, MemoryLimit, Concurrency, SnapshotRate, ReserveConcurrency, LogRetentionDays, NamePrefix, OwnerTag, CostCenterTag]
+        Parameters: [Architecture, MemoryLimit, Concurrency, SnapshotRate, ReserveConcurrency, LogRetentionDays, NamePrefix]
     ParameterLabels:
       Clusters: {default: kops clusters}
       Slot: {default: Time between backups}
@@ -72,8 +72,6 @@ Metadata:
       ReserveConcurrency: {default: Reserve concurrency}
       LogRetentionDays: {default: Log retention in days}
       NamePrefix: {default: Resource name prefix}
-      OwnerTag: {default: "Owner tag (no effect)"}
-      CostCenterTag: {default: "Cost center tag (no effect)"}
 
 Parameters:
   Clusters:
@@ -396,21 +394,6 @@ Parameters:
     Description: The name prefix for the stack's functions, log groups, alarms and dashboard.
     AllowedPattern: '^[A-Za-z][A-Za-z0-9-]{0,49}$'
     ConstraintDescription: must be at most 50 letters, digits and hyphens, starting with a letter
-
-  OwnerTag:
-    Type: String
-    Default: ""
-    Description: >-
-      Has no effect, and exists so that version 0.1 stacks can be updated. Use stack tags instead.
-    AllowedPattern: ^.{0,256}$
-    ConstraintDescription: must be a tag value, or empty
-  CostCenterTag:
-    Type: String
-    Default: ""
-    Description: >-
-      Has no effect, and exists so that version 0.1 stacks can be updated. Use stack tags instead.
-    AllowedPattern: ^.{0,256}$
-    ConstraintDescription: must be a tag value, or empty
 
 Rules:
   ClustersAreWildcardOrNames:
@@ -799,7 +782,6 @@ Resources:
           FOREIGN_SNAPSHOTS: !Ref ForeignSnapshots
           VOLUME_TAGS: !Ref VolumeTags
           COPY_LABELS: !Ref CopyLabels
-          MODES: look
           RECOVER_FUNCTION: !If [IsRecoverEnabled, !Ref RecoverFunction, ""]
           EVENT_BUS: ""
       EventInvokeConfig:
@@ -1039,7 +1021,6 @@ Resources:
     Type: AWS::SQS::Queue
     Metadata:
       checkov: {skip: [{id: CKV_AWS_27, comment: "it is encrypted, with the key of SQS"}]}
-      parameters of version 0.1: [!Ref OwnerTag, !Ref CostCenterTag]
     Properties:
       MessageRetentionPeriod: 345600
       SqsManagedSseEnabled: true

@@ -27,6 +27,7 @@ OVERRIDES = {
     "SnapshotTags": "CostCenter=42",
     "Store": f"s3://{STATE_STORE}/{{cluster}}/backups/etcd/{{etcd_cluster}}",
 }
+REMOVED_PARAMETERS = {"OwnerTag", "CostCenterTag"}
 NEW_ALARMS = {f"{NAME}-quorum-check-silent", f"{NAME}-recover-check-failed"}
 
 
@@ -133,7 +134,8 @@ class Upgrade(RealEtcdTestCase):
         self.assertEqual(self.stack.describe()["StackStatus"], "UPDATE_COMPLETE")
         self.assertEqual(self.stack.programs(), {("x86_64", clone.program("x86_64"))})
         # SAM sends UsePreviousValue for each omitted parameter: samcli/commands/deploy/deploy_context.py.
-        self.assertLessEqual(parameters.items(), self.stack.parameters().items())
+        kept = {name: value for name, value in parameters.items() if name not in REMOVED_PARAMETERS}
+        self.assertLessEqual(kept.items(), self.stack.parameters().items())
         self.assertLessEqual(outputs.items(), self.stack.outputs().items())
         self.assertLessEqual(alarms, self.alarms())
 

@@ -5,7 +5,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_operations::aws::config::{
-    AllowedModes, EnvConfig as _, InvalidConfiguration, RecoverConfig, RestoreConfig, SharedConfig,
+    EnvConfig as _, InvalidConfiguration, RecoverConfig, RestoreConfig, SharedConfig,
 };
 use regex_lite::Regex;
 use scenarios::TemplateStack;
@@ -94,10 +94,6 @@ fn template_variables_match_those_read_by_code() {
         configuration(function, &record_read).unwrap();
         // Only emulators lack snapshot locks, so the stack must never set this.
         read.borrow_mut().remove("SNAPSHOT_LOCKS");
-        if function == "PlanFunction" {
-            // Only an earlier release reads this, whose code may still run during a stack update.
-            assert!(read.borrow_mut().insert("MODES".to_owned()));
-        }
         // Lambda sets this variable itself.
         read.borrow_mut().remove("AWS_REGION");
         assert_eq!(
@@ -177,13 +173,7 @@ fn read_only_functions_share_settings_without_event_bus() {
         );
         assert_eq!(buses, (Some(String::new()), Some("ops".to_owned())));
         if reader == "PlanFunction" {
-            let modes = [&reader_env, &writer_env].map(|env| {
-                RestoreConfig::read(|name| env.get(name).cloned())
-                    .unwrap()
-                    .modes
-            });
-            assert_eq!(modes, [AllowedModes::ReadOnly, AllowedModes::All]);
-            assert_ne!(reader_env.remove("MODES"), writer_env.remove("MODES"));
+            assert_eq!(writer_env.remove("MODES").as_deref(), Some("all"));
         } else {
             assert_eq!(reader_env.remove("RECOVER_FUNCTION").as_deref(), Some(""));
             assert_eq!(reader_env.remove("STATE_MACHINE").as_deref(), Some(""));
