@@ -56,8 +56,6 @@ event! {
         /// Restores members that may connect to running members with newer data. Overrides
         /// `MemberRollback`.
         allow_rollback: bool = Switch(false),
-        /// Ignored. Accepted for compatibility with version 0.1.
-        allow_skew: bool = Switch(false),
         /// Restores without verification, and tags all members at once if the safe start order is
         /// unknown. Overrides `PositionUnknown`.
         allow_unordered: bool = Switch(false),

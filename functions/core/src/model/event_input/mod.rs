@@ -8,7 +8,7 @@ mod values;
 
 use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::fields::{EventField, FieldKind};
-use etcd_backup_contract::printable;
+use etcd_backup_contract::{field, printable};
 use serde_json::{Map, Value};
 
 pub use self::json::parse_unambiguous_json;
@@ -25,6 +25,7 @@ pub fn normalize(
     fields: &[EventField],
     region: Option<&str>,
 ) -> Result<(), InvalidInput> {
+    drop_allow_skew(event, fields);
     for (typed, mut value) in std::mem::take(event) {
         let Some(field) = find_field(fields, &typed) else {
             let unknown = printable::value(&typed).to_string();
@@ -49,6 +50,17 @@ pub fn normalize(
         }
     }
     Ok(())
+}
+
+/// Removes `allow_skew` from a restore event. It has no effect, but version 0.1 copied it into
+/// `apply` events, which users may have saved.
+fn drop_allow_skew(event: &mut Map<String, Value>, fields: &[EventField]) {
+    let is_restore = fields
+        .iter()
+        .any(|it| it.name == field!(restore.allow_rollback));
+    if is_restore {
+        event.remove("allow_skew");
+    }
 }
 
 /// Normalizes the events in the field `name`. A single one need not be in a list.

@@ -1,6 +1,10 @@
 //! Tests for version 0.1 events, which have fewer fields than current ones.
 
+use etcd_backup_contract::restore::Event;
+use serde_json::{Map, Value};
+
 use super::*;
+use crate::model::event_input::normalize;
 
 #[test]
 fn legacy_undo_infers_old_volumes_from_snapshots() {
@@ -75,7 +79,9 @@ fn legacy_apply_resumes_but_never_starts_restore() {
 #[test]
 fn allow_skew_is_still_accepted() {
     let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "allow_skew": true}"#;
-    let event = serde_json::from_str(event).expect("an event");
+    let mut event: Map<String, Value> = serde_json::from_str(event).expect("an object");
+    normalize(&mut event, Event::FIELDS, None).expect("known fields");
+    let event = serde_json::from_value(event.into()).expect("an event");
     assert!(matches!(
         RestoreOperation::from_event(event, &ClusterSet::All, id()),
         Ok(RestoreOperation::Plan(_))

@@ -34,8 +34,6 @@ pub(crate) struct RiskFlags {
     /// Moves a member to another zone than its node's other etcd volumes
     #[arg(long = "allow-split-zones", hide_short_help = true)]
     split_zones: Option<bool>,
-    #[arg(long = "allow-skew", hide = true)]
-    skew: Option<bool>,
 }
 
 impl RiskFlags {
@@ -51,7 +49,6 @@ impl RiskFlags {
             allow_corrupt: self.corrupt,
             allow_impaired_zone: self.impaired_zone,
             allow_split_zones: self.split_zones,
-            allow_skew: self.skew,
             ..Event::default()
         }
     }
