@@ -84,9 +84,12 @@ explained! {
         /// attached for a minute.
         QuorumNotUp = "QuorumNotUp" =>
             "Retry once those members are running, or set `allow_unattached`",
-        /// The plan has expired, something changed after planning, or the first stage was wiped.
+        /// The plan has expired, or something changed after planning.
         PlanChanged = "PlanChanged" =>
             "Plan again. If the restore has started, first send the provided `undo` event",
+        /// A new etcd has taken the place of the one that the first stage restored.
+        FirstStageWiped = "FirstStageWiped" =>
+            "Follow the message: undo the restore and plan it again, or accept the new data",
         /// The snapshot was taken by another tool, is a copy, or has modified tags.
         Foreign = "Foreign" =>
             "If you trust it, set `allow_foreign` (not available for `export`). Another tool's \

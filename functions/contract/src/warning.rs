@@ -167,6 +167,9 @@ explained! {
     WritesLost = "WritesLost" =>
         "To save them, first take a backup with `keep`. After a loss, `recover` snapshots \
          the survivors automatically",
+    /// An undo leaves, or has left, more than a day of writes [behind](verify.md#late-undos).
+    LateUndo = "LateUndo" =>
+        "If you meant the undo, nothing. Otherwise restore the recovery point in the message",
     /// One of etcd-manager's own backups is missing, incomplete, damaged or unusually small.
     StoreBackupUnsound = "StoreBackupUnsound" =>
         "Check `/var/log/etcd*.log` on a node. Rely on recovery points meanwhile",
@@ -218,6 +221,14 @@ pub fn merge_warnings<'a>(warnings: impl IntoIterator<Item = &'a Warning>) -> Ve
     merge_messages(warnings.into_iter().cloned(), |warning| {
         &mut warning.message
     })
+}
+
+impl WarningType {
+    /// Returns whether the warning is about writes that etcd loses or has lost.
+    #[must_use]
+    pub fn is_about_lost_writes(self) -> bool {
+        matches!(self, Self::WritesLost | Self::LateUndo)
+    }
 }
 
 impl Warning {

@@ -90,6 +90,7 @@ pub(super) fn suggest_next_step(screen: &mut Screen, kind: RefusalKind, current:
         | Kind::AmbiguousHistory
         | Kind::MemberRollback
         | Kind::PlanChanged
+        | Kind::FirstStageWiped
         | Kind::RestoreInProgress
         | Kind::AlreadyApplied
         | Kind::NothingLost

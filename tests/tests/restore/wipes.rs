@@ -134,7 +134,7 @@ async fn second_stage_after_a_wipe_is_refused_with_the_way_back() {
         let then = wipe_first_stage(&account, wiped, staged).await;
         let restore = start_restore(&account).await;
 
-        let mut advice = assert_refused(&account, &restore, &then, "PlanChanged").await;
+        let mut advice = assert_refused(&account, &restore, &then, "FirstStageWiped").await;
         let listed = restore.invoke(json!({})).await.unwrap();
 
         assert_eq!(listed.get("then"), None, "{listed:#}");
@@ -161,7 +161,7 @@ async fn accepting_the_new_data_allows_the_second_stage() {
     let account = LocalAws::account();
     let then = wipe_first_stage(&account, "main", &BOTH).await;
     let restore = start_restore(&account).await;
-    let advice = assert_refused(&account, &restore, &then, "PlanChanged").await;
+    let advice = assert_refused(&account, &restore, &then, "FirstStageWiped").await;
     let backup = TestFunction::named("backup")
         .account(&account)
         .start()

@@ -117,7 +117,7 @@ fn losses<'a>(
 ) -> impl Iterator<Item = &'a Text> {
     let warnings = result.warnings.iter();
     warnings
-        .filter(|warning| warning.kind == WarningType::WritesLost)
+        .filter(|warning| warning.kind.is_about_lost_writes())
         .filter(|warning| {
             warning
                 .etcd_cluster

@@ -63,7 +63,7 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
         summary = summary.with_sentence("etcd's data was replaced, so some points may be empty.");
     }
     for warning in &point.warnings {
-        if warning.kind == WarningType::WritesLost {
+        if warning.kind == WarningType::LateUndo {
             summary = summary.with_sentence(&quote(&warning.message));
         }
     }

@@ -222,7 +222,7 @@ fn add_first_step(screen: &mut Screen, status: &status::Status, session: &CliSes
                 WarningType::StatusChecksUnknown
                     | WarningType::GroupsUnknown
                     | WarningType::StoreUnknown
-                    | WarningType::WritesLost
+                    | WarningType::LateUndo
             )
         });
     screen.warn(shown);

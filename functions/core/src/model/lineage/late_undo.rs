@@ -147,7 +147,7 @@ impl Lineage {
             "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
              alarm once, after the next verified backup. Recovery point {last} has their data"
         );
-        Some(id.warning(WarningType::WritesLost, message))
+        Some(id.warning(WarningType::LateUndo, message))
     }
 }
 
@@ -229,10 +229,7 @@ impl LateUndo {
     }
 
     pub(crate) fn warning(&self, id: &EtcdClusterId) -> Warning {
-        id.warning(
-            WarningType::WritesLost,
-            self.message(id, self.plan_event(id)),
-        )
+        id.warning(WarningType::LateUndo, self.message(id, self.plan_event(id)))
     }
 
     /// Builds the detail of the `Etcd Data Replaced` event, once a later point is verified.
@@ -260,7 +257,7 @@ pub(crate) fn late_undo_warnings(undos: &[(&EtcdClusterId, LateUndo)]) -> Vec<Wa
             }
         }
         let plan = Event::join(parts.into_values()).unwrap_or_default();
-        warnings.push(id.warning(WarningType::WritesLost, undo.message(id, plan)));
+        warnings.push(id.warning(WarningType::LateUndo, undo.message(id, plan)));
     }
     warnings
 }

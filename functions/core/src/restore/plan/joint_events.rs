@@ -5,7 +5,6 @@
 use etcd_backup_contract::advice::{Fields, Part, Remedy, Request, Text};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{text, verify};
 use serde::Deserialize;
 
@@ -74,7 +73,7 @@ impl JointEvents {
         for warning in &mut plan.warnings {
             let rewritten = rewrite(&warning.message);
             // A summary quotes such a warning under its part's name.
-            if warning.kind == WarningType::WritesLost {
+            if warning.kind.is_about_lost_writes() {
                 warning.message = rewritten;
             } else if rewritten != warning.message {
                 warning.message = text!["For {name}: ", rewritten];

@@ -78,7 +78,7 @@ fn wiped_refusal(context: &RestoreContext<'_>) -> Option<Refusal> {
     let undo = started_undo_event(situation.observed, context.request, id)?;
     let step = restore.start_over_step(&undo, replaced.map(|it| &it.health.etcd_cluster))?;
     let message = step.what.and(Some(step.details));
-    Some(Refusal::new(RefusalKind::PlanChanged, message))
+    Some(Refusal::new(RefusalKind::FirstStageWiped, message))
 }
 
 fn no_waiting_volume_refusal(id: &RestoreId, member: &MemberRestorePlan) -> Refusal {

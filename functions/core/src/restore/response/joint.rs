@@ -54,7 +54,7 @@ pub fn accept_all<R, T>(
     let is_second_stage = parts.iter().any(|part| part.event.stage > Some(1));
     let is_shared = matches!(
         refusal.kind,
-        RefusalKind::QuorumNotUp | RefusalKind::PlanChanged
+        RefusalKind::QuorumNotUp | RefusalKind::PlanChanged | RefusalKind::FirstStageWiped
     );
     if is_second_stage && is_shared {
         return Err(refusal);

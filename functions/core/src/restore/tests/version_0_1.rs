@@ -1,6 +1,5 @@
 //! Tests for version 0.1 events, which have fewer fields than current ones.
 
-use etcd_backup_contract::restore::Event;
 use serde_json::{Map, Value};
 
 use super::*;

@@ -342,7 +342,7 @@ impl ClusterLifecycle {
                 .message
                 .requests()
                 .any(|it| it.function() == "backup");
-            if warning.kind == WarningType::WritesLost && !is_of_new_etcd {
+            if warning.kind.is_about_lost_writes() && !is_of_new_etcd {
                 self.log(format!("  warned: {}", warning.message.as_str()));
                 self.was_warned = true;
             }
