@@ -1,7 +1,7 @@
 //! Reads input files, which contain either an event or a saved response with the next event.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io::Read;
 use std::path::Path;
 
 use etcd_backup_contract::error::InvalidInput;
@@ -54,15 +54,12 @@ pub(super) fn read_text(file: File) -> Result<String, InvalidInput> {
         )
         .into());
     }
-    decode_text(&bytes).map_err(|error| error.to_string().into())
+    decode_text(&bytes)
 }
 
 /// Parses a JSON object. An error includes the likely cause.
 fn parse_object(text: &str) -> Result<InputJson, InvalidInput> {
-    let text = text
-        .trim_start_matches('\u{feff}')
-        .trim_end_matches(['\0', '\u{1a}'])
-        .trim();
+    let text = text.trim();
     let error = match parse_unambiguous_json(text) {
         Ok(Value::Object(object)) => return Ok(object),
         Ok(_) => return Err("is not a JSON object".to_owned().into()),
@@ -114,22 +111,16 @@ pub(super) fn has_apply_or_undo(path: &Path) -> bool {
     read(path).is_ok_and(|saved| has_event(&saved, Mode::Apply) || has_event(&saved, Mode::Undo))
 }
 
-/// Decodes UTF-8, or UTF-16 as written by `PowerShell`.
-fn decode_text(bytes: &[u8]) -> io::Result<String> {
-    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "is neither UTF-8 nor UTF-16");
-    let decode_utf16 = |from: fn([u8; 2]) -> u16| {
-        let units: Vec<u16> = bytes
-            .chunks_exact(2)
-            .map(|pair| from([pair[0], pair[1]]))
-            .collect();
-        String::from_utf16(&units).map_err(|_| invalid())
-    };
-    match bytes {
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, ..] | [b'{', 0, 0, 0, ..] => Err(invalid()),
-        [0xff, 0xfe, ..] | [b'{', 0, ..] => decode_utf16(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, b'{', ..] => decode_utf16(u16::from_be_bytes),
-        _ => String::from_utf8(bytes.to_vec()).map_err(|_| invalid()),
+/// Decodes UTF-8, or UTF-16 with a byte order mark, as `PowerShell` writes it. Removes that mark,
+/// and the padding that some Windows tools append.
+fn decode_text(bytes: &[u8]) -> Result<String, InvalidInput> {
+    let (text, _encoding, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let text = text.trim_end_matches(['\0', '\u{1a}']);
+    // UTF-32, and UTF-16 without the mark, can decode as text with NUL characters.
+    if is_malformed || text.contains('\0') {
+        return Err("is neither UTF-8 nor UTF-16 with a byte order mark. Save it as UTF-8".into());
     }
+    Ok(text.to_owned())
 }
 
 /// Extracts the event stored under one of `names` in a saved response, or returns the input if it
@@ -178,30 +169,47 @@ pub(super) fn extract_event(
 mod tests {
     use super::*;
 
+    const SAVED: &str = "{\"mode\": \"undo\",\r\n \"cluster\": \"bücher.example.com\"}\r\n";
+
+    fn utf16(text: &str, order: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(order).collect()
+    }
+
+    fn utf32(text: &str, order: fn(u32) -> [u8; 4]) -> Vec<u8> {
+        text.chars().map(u32::from).flat_map(order).collect()
+    }
+
     #[test]
-    fn decodes_utf8_and_utf16() {
-        let saved = "{\"mode\": \"undo\",\r\n \"cluster\": \"bücher.example.com\"}\r\n";
-        let encode_utf16 =
-            |order: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(order).collect::<Vec<u8>>();
-        let (little, big) = (
-            encode_utf16(u16::to_le_bytes),
-            encode_utf16(u16::to_be_bytes),
-        );
+    fn utf8_and_marked_utf16_read_like_a_clean_file() {
+        let marked = format!("\u{feff}{SAVED}");
         for bytes in [
-            saved.as_bytes().to_vec(),
-            [b"\xef\xbb\xbf", saved.as_bytes()].concat(),
-            [&b"\xff\xfe"[..], &little].concat(),
-            [&b"\xfe\xff"[..], &big].concat(),
-            little,
-            big,
+            SAVED.as_bytes().to_vec(),
+            marked.as_bytes().to_vec(),
+            format!("{SAVED}\u{1a}\0").into_bytes(),
+            utf16(&marked, u16::to_le_bytes),
+            utf16(&marked, u16::to_be_bytes),
         ] {
-            let decoded = decode_text(&bytes).expect("the bytes should decode as text");
-            assert_eq!(decoded.trim_start_matches('\u{feff}'), saved);
+            assert_eq!(decode_text(&bytes), Ok(SAVED.to_owned()));
         }
-        assert!(
-            decode_text(b"{\"cluster\": \"b\xfccher\"}").is_err(),
-            "Latin-1 should be rejected because the encoding is ambiguous"
-        );
+    }
+
+    #[test]
+    fn other_encodings_get_one_message() {
+        let marked = format!("\u{feff}{SAVED}");
+        let latin_1 = b"{\"cluster\": \"b\xfccher\"}".to_vec();
+        for bytes in [
+            latin_1,
+            utf16("{}", u16::to_le_bytes),
+            utf16("{}", u16::to_be_bytes),
+            utf32("{}", u32::to_le_bytes),
+            utf32(&marked, u32::to_le_bytes),
+            utf32(&marked, u32::to_be_bytes),
+        ] {
+            assert_eq!(
+                decode_text(&bytes),
+                Err("is neither UTF-8 nor UTF-16 with a byte order mark. Save it as UTF-8".into())
+            );
+        }
     }
 
     #[test]
@@ -224,10 +232,7 @@ mod tests {
                 "{saved}"
             );
         }
-        assert_eq!(
-            parse_object("\u{feff}\r\n {}\r\n\u{1a}"),
-            Ok(InputJson::new())
-        );
+        assert_eq!(parse_object("\r\n {}\r\n"), Ok(InputJson::new()));
     }
 
     #[test]
