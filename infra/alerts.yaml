@@ -306,7 +306,7 @@ Resources:
         An etcd member has no EBS volume, or its volume cannot be snapshotted. Dashboard: ${Dashboard} New recovery
         points omit the member, and pruning is paused for its etcd cluster. If volumes are lost, the dashboard shows how
         to recover. If you removed the member intentionally, update the member list in the remaining volumes' tags, then
-        run the ${Prefix}-backup function with accept_members set to true. See ${Docs}docs/status.md#find-your-case
+        run the ${Prefix}-backup function with accept_members set to true. See ${Docs}docs/status.md#symptoms
       Namespace: EtcdVolumeBackup
       MetricName: MembersMissing
       Statistic: Maximum
@@ -635,7 +635,7 @@ Resources:
         Find the snapshot in the dashboard's Last errors and warnings table. To see who did it, search CloudTrail for
         CreateSnapshot, CreateTags and DeleteTags. If it was you, restore the original tags. The snapshot may be a good
         backup, so delete it only if you know its origin. If it was not you, see
-        ${Docs}docs/security.md#if-your-cluster-is-taken-over
+        ${Docs}docs/security.md#if-your-cluster-is-compromised
       Namespace: EtcdVolumeBackup
       MetricName: SnapshotsDoubtful
       Statistic: Maximum

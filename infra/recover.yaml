@@ -85,7 +85,7 @@ Resources:
                     keeps failing or cannot start. At most one node was terminated, and its Auto Scaling group launches
                     another. Dashboard: ${Dashboard} Find the error in Step Functions execution {} and fix the cause.
                     Then replace the member again, which skips the finished steps. For the command-line tool and the
-                    manual steps, see ${Docs}docs/repairs.md#one-of-three-members-is-lost', $.replace_member, $.cluster,
+                    manual steps, see ${Docs}docs/repairs.md#replace-a-lost-member', $.replace_member, $.cluster,
                     $$.Execution.Id)
             Next: Send the mail
 
@@ -103,7 +103,7 @@ Resources:
                     Scaling groups. Find the error in Step Functions execution {} and fix the cause. Then continue or
                     undo the recovery from the dashboard. If the function still fails, the command-line tool can
                     continue without it. If this execution was an undo, choose undo again, or the recovery will continue
-                    instead. See ${Docs}docs/recover.md#if-it-stops', $.cluster, $$.Execution.Id)
+                    instead. See ${Docs}docs/recover.md#if-recover-stops', $.cluster, $$.Execution.Id)
             Next: Send the mail
 
           Send the mail:
@@ -168,7 +168,7 @@ Resources:
               "An etcd recovery was interrupted (<status>). Unless it was replacing one member, the control-plane nodes may be stopped, and will not restart until you act."
               "Open the dashboard at ${Dashboard} to continue or undo the recovery."
               "The nodes are stopped if the EC2 console shows a desired capacity of 0 for their Auto Scaling groups."
-              "The input of Step Functions execution <execution> names the cluster and says whether it was an undo. If it was, choose undo again. See ${Docs}docs/recover.md#if-it-stops for details and the command-line alternative."
+              "The input of Step Functions execution <execution> names the cluster and says whether it was an undo. If it was, choose undo again. See ${Docs}docs/recover.md#if-recover-stops for details and the command-line alternative."
               "If the input has replace_member, at most one node was terminated, and there is nothing to undo. To continue, replace that member again."
 
   # These two roles do not share the function roles' path, so the service control policy does not trust them.

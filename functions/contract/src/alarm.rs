@@ -27,7 +27,7 @@ explained! {
         /// Expired snapshots remained for three consecutive backup intervals.
         PruneBacklog = "prune-backlog" => "backup",
         /// A snapshot is [untrusted](backup.md#trusted-snapshots), possibly because of
-        /// [tampering](../security.md#if-your-cluster-is-taken-over).
+        /// [tampering](../security.md#if-your-cluster-is-compromised).
         SnapshotsDoubtful = "snapshots-doubtful" => "backup",
         /// An event was undeliverable or failed all retries, and is in the failure queue.
         FailureQueueNotEmpty = "failure-queue-not-empty" => "backup",

@@ -70,7 +70,7 @@ explained! {
             "Choose another point, or set `allow_partial`. If the members with snapshots form a \
              quorum, the plan suggests restoring only those",
         /// `verify` has not read a member's Raft position, so the safe [start
-        /// order](../restore.md#two-stages) is unknown.
+        /// order](../restore.md#two-stage-restores) is unknown.
         PositionUnknown = "PositionUnknown" =>
             "Send the `verify` event in the message, or set `allow_unordered` to restore all \
              members at once",
@@ -79,9 +79,9 @@ explained! {
         SetContradicts = "SetContradicts" =>
             "Choose another point. Or use the suggested events to restore the consistent members \
              (then replace the rest), or to [rebuild from one \
-             member](../restore.md#make-an-etcd-from-one-member)",
-        /// The [second stage](../restore.md#two-stages) needs the first-stage volumes to have been
-        /// attached for a minute.
+             member](../restore.md#build-a-standalone-etcd-from-one-member)",
+        /// The [second stage](../restore.md#two-stage-restores) needs the first-stage volumes to
+        /// have been attached for a minute.
         QuorumNotUp = "QuorumNotUp" =>
             "Retry once those members are running, or set `allow_unattached`",
         /// The plan has expired, or something changed after planning.
@@ -143,7 +143,7 @@ explained! {
         UnsoundBackup = "UnsoundBackup" => "Choose another backup",
         /// Only some etcd-manager versions can restore this backup, and yours is unknown.
         EtcdManagerUnknown = "EtcdManagerUnknown" =>
-            "[Check your version](export.md#which-etcd-manager-can-restore-it). If it is \
+            "[Check your version](export.md#etcd-manager-compatibility). If it is \
              compatible, set `allow_unknown_etcd_manager`",
         /// The backup store has no readable `control/etcd-cluster-spec`. That file is needed to
         /// restore from the store, and to export etcd versions other than 3.5 and 3.6. `recover`
@@ -163,7 +163,7 @@ explained! {
         /// `recover` cannot stop the control-plane nodes (for example, EC2 would delete an etcd
         /// volume too), or Auto Scaling could not launch new ones.
         NodesNotReplaceable = "NodesNotReplaceable" =>
-            "Fix the reported cause, or [restore manually](../restore.md#the-steps)",
+            "Fix the reported cause, or [restore manually](../restore.md#restore-procedure)",
         /// `replace_member` needs etcd-manager, a single lost member, and an etcd that is not being
         /// upgraded, restored or resized.
         MemberNotReplaceable = "MemberNotReplaceable" =>
@@ -174,9 +174,9 @@ explained! {
         /// A member's volume and host are both impaired. A restore or recovery would stop the healthy
         /// nodes, then stall waiting for the impaired node to terminate.
         ZoneImpaired = "ZoneImpaired" =>
-            "If the zone is down, [restore without that member](../repairs.md#a-zone-is-lost). If \
-             only the host failed, terminate the node and retry. In a restore, \
-             `allow_impaired_zone` accepts the risk",
+            "If the zone is down, [restore without that \
+             member](../repairs.md#an-availability-zone-is-down). If only the host failed, \
+             terminate the node and retry. In a restore, `allow_impaired_zone` accepts the risk",
         /// A node's volumes would be in different zones, so it could not attach them all.
         ZonesSplit = "ZonesSplit" =>
             "Send the suggested event, which moves them together, or set `allow_split_zones`",

@@ -44,10 +44,10 @@ impl DocLink {
     }
 }
 
-/// `docs/restore.md#after-a-failed-upgrade-of-etcd`
-pub const FAILED_ETCD_UPGRADE: DocLink = DocLink("docs/restore.md#after-a-failed-upgrade-of-etcd");
-/// `docs/deploy.md#let-the-stack-recover`
-pub const ENABLE_RECOVER: DocLink = DocLink("docs/deploy.md#let-the-stack-recover");
+/// `docs/restore.md#roll-back-a-failed-etcd-upgrade`
+pub const FAILED_ETCD_UPGRADE: DocLink = DocLink("docs/restore.md#roll-back-a-failed-etcd-upgrade");
+/// `docs/deploy.md#enable-automated-recovery`
+pub const ENABLE_RECOVER: DocLink = DocLink("docs/deploy.md#enable-automated-recovery");
 /// `docs/recover.md#if-etcd-manager-has-a-newer-backup`
 pub const NEWER_STORE_BACKUP: DocLink =
     DocLink("docs/recover.md#if-etcd-manager-has-a-newer-backup");
@@ -66,42 +66,41 @@ pub const MISSING_VOTERS: DocLink = DocLink("docs/repairs.md#voters-are-missing"
 pub const DETACHED_VOLUMES: DocLink = DocLink("docs/repairs.md#volumes-are-detached");
 /// `docs/repairs.md#a-node-is-not-running`
 pub const NODE_NOT_RUNNING: DocLink = DocLink("docs/repairs.md#a-node-is-not-running");
-/// `docs/repairs.md#a-zone-is-lost`
-pub const ZONE_LOST: DocLink = DocLink("docs/repairs.md#a-zone-is-lost");
-/// `docs/repairs.md#etcds-database-is-full`
-pub const DATABASE_FULL: DocLink = DocLink("docs/repairs.md#etcds-database-is-full");
+/// `docs/repairs.md#an-availability-zone-is-down`
+pub const ZONE_LOST: DocLink = DocLink("docs/repairs.md#an-availability-zone-is-down");
+/// `docs/repairs.md#the-database-is-full`
+pub const DATABASE_FULL: DocLink = DocLink("docs/repairs.md#the-database-is-full");
 /// `docs/repairs.md#etcd-filled-its-volume`
 pub const VOLUME_FULL: DocLink = DocLink("docs/repairs.md#etcd-filled-its-volume");
 /// `docs/restore.md#etcd-is-empty-or-has-old-data`
 pub const EMPTY_OR_STALE_ETCD: DocLink = DocLink("docs/restore.md#etcd-is-empty-or-has-old-data");
 /// `docs/repairs.md#etcd-manager-does-not-start-etcd`
 pub const ETCD_NOT_STARTING: DocLink = DocLink("docs/repairs.md#etcd-manager-does-not-start-etcd");
-/// `docs/repairs.md#etcdctl-on-a-master`
-pub const ETCDCTL_ON_NODE: DocLink = DocLink("docs/repairs.md#etcdctl-on-a-master");
+/// `docs/repairs.md#run-etcdctl`
+pub const ETCDCTL_ON_NODE: DocLink = DocLink("docs/repairs.md#run-etcdctl");
 /// `docs/restore.md#if-the-members-do-not-become-healthy`
 pub const UNHEALTHY_MEMBERS: DocLink =
     DocLink("docs/restore.md#if-the-members-do-not-become-healthy");
 /// `docs/restore.md#inspect-a-volume`
 pub const INSPECT_VOLUME: DocLink = DocLink("docs/restore.md#inspect-a-volume");
-/// `docs/restore.md#make-an-etcd-from-one-member`
+/// `docs/restore.md#build-a-standalone-etcd-from-one-member`
 pub const REBUILD_FROM_ONE_MEMBER: DocLink =
-    DocLink("docs/restore.md#make-an-etcd-from-one-member");
-/// `docs/repairs.md#one-of-three-members-is-lost`
-pub const ONE_MEMBER_LOST: DocLink = DocLink("docs/repairs.md#one-of-three-members-is-lost");
-/// `docs/restore.md#the-cluster-has-a-new-name`
-pub const RENAMED_CLUSTER: DocLink = DocLink("docs/restore.md#the-cluster-has-a-new-name");
-/// `docs/restore.md#the-only-member-was-in-that-zone`
+    DocLink("docs/restore.md#build-a-standalone-etcd-from-one-member");
+/// `docs/repairs.md#replace-a-lost-member`
+pub const ONE_MEMBER_LOST: DocLink = DocLink("docs/repairs.md#replace-a-lost-member");
+/// `docs/restore.md#restore-under-a-new-cluster-name`
+pub const RENAMED_CLUSTER: DocLink = DocLink("docs/restore.md#restore-under-a-new-cluster-name");
+/// `docs/restore.md#move-a-single-member-to-another-zone`
 pub const SINGLE_MEMBER_ZONE_LOST: DocLink =
-    DocLink("docs/restore.md#the-only-member-was-in-that-zone");
+    DocLink("docs/restore.md#move-a-single-member-to-another-zone");
 /// `docs/standby.md#fail-over`
 pub const FAIL_OVER: DocLink = DocLink("docs/standby.md#fail-over");
-/// `docs/restore.md#the-steps`
-pub const RESTORE_STEPS: DocLink = DocLink("docs/restore.md#the-steps");
-/// `docs/restore.md#what-destroys-a-healthy-etcd-cluster`
-pub const DESTRUCTIVE_ACTIONS: DocLink =
-    DocLink("docs/restore.md#what-destroys-a-healthy-etcd-cluster");
-/// `docs/restore.md#without-this-stack`
-pub const RESTORE_WITHOUT_STACK: DocLink = DocLink("docs/restore.md#without-this-stack");
+/// `docs/restore.md#restore-procedure`
+pub const RESTORE_STEPS: DocLink = DocLink("docs/restore.md#restore-procedure");
+/// `docs/restore.md#check-the-backup-store`
+pub const DESTRUCTIVE_ACTIONS: DocLink = DocLink("docs/restore.md#check-the-backup-store");
+/// `docs/restore.md#use-etcd-manager-ctl`
+pub const RESTORE_WITHOUT_STACK: DocLink = DocLink("docs/restore.md#use-etcd-manager-ctl");
 /// `docs/security.md#snapshots-with-kops-tags`
 pub const SNAPSHOTS_WITH_KOPS_TAGS: DocLink = DocLink("docs/security.md#snapshots-with-kops-tags");
 /// `docs/undelete.md#encrypted-objects`

@@ -30,7 +30,7 @@ explained! {
     /// A member has a new volume, possibly a blank one created by kops.
     VolumeReplaced = "VolumeReplaced" =>
         "If it lacks etcd's data, [replace the \
-         member](../repairs.md#one-of-three-members-is-lost) or [recover](../recover.md), as the \
+         member](../repairs.md#replace-a-lost-member) or [recover](../recover.md), as the \
          message advises",
     /// etcd has a new cluster ID or has lost writes, and no restore or undo explains that.
     /// etcd-manager ran or attempted its own restore, or started on blank volumes.
@@ -39,7 +39,7 @@ explained! {
     /// A snapshot with this tool's tags is [untrusted](backup.md#trusted-snapshots). It is
     /// ignored and never pruned.
     SnapshotDoubtful = "SnapshotDoubtful" =>
-        "Find out [who changed it](../security.md#if-your-cluster-is-taken-over), or whether \
+        "Find out [who changed it](../security.md#if-your-cluster-is-compromised), or whether \
          [automation copied kops' tags to it](../security.md#snapshots-with-kops-tags)",
     /// Version 0.1 recovery points are ignored until migrated.
     MigrationNeeded = "MigrationNeeded" => "[Migrate them](../upgrade.md#from-01)",
@@ -84,7 +84,7 @@ explained! {
          bucket",
     /// etcd-manager will upgrade the restored data to the newer etcd version in its spec.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
-        "If unwanted, [revert the version first](../recover.md#after-a-failed-upgrade-of-etcd)",
+        "If unwanted, [revert the version first](../restore.md#roll-back-a-failed-etcd-upgrade)",
     /// Your AWS credentials could expire during the recovery, leaving the control plane down.
     CredentialsExpire = "CredentialsExpire" => "Renew them before confirming",
     /// EC2 status checks could not be retrieved, so a stopped node or an impaired volume, node or
@@ -98,7 +98,7 @@ explained! {
     /// A removed member's volume is still being backed up. A restore omits the member and retires
     /// the volume.
     VolumeLeftOver = "VolumeLeftOver" =>
-        "[Delete the volume](../repairs.md#members-were-removed) when no longer needed",
+        "[Delete the volume](../repairs.md#clean-up-after-removing-members) when no longer needed",
     /// A member is not running: between two recovery points, the other members' Raft logs grew but
     /// its own did not.
     MemberStalled = "MemberStalled" => "Follow the steps on the dashboard",
@@ -150,7 +150,7 @@ explained! {
     /// The membership has changed. The restore retires the volumes of members that are not in the
     /// recovery point.
     MembersChanged = "MembersChanged" =>
-        "[Update the cluster spec](../restore.md#the-members-have-changed)",
+        "[Update the cluster spec](../restore.md#membership-changes)",
     /// kops, etcd-manager or protokube would not use the restored volumes as intended.
     VolumesNotAccepted = "VolumesNotAccepted" => "See `acceptance` in the response",
     /// The response omits some Kubernetes objects.
@@ -177,7 +177,7 @@ explained! {
     /// cluster spec but lacks `control/etcd-cluster-created`.
     StoreEndangersData = "StoreEndangersData" =>
         "Unless a restore or cluster creation is in progress, [fix the \
-         store](../restore.md#what-destroys-a-healthy-etcd-cluster) before a control-plane node \
+         store](../restore.md#check-the-backup-store) before a control-plane node \
          starts",
     /// `status` could not check the backup store for pending restore commands.
     StoreUnknown = "StoreUnknown" => "Check `--store`, and allow `s3:ListBucket`",

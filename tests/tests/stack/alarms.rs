@@ -167,11 +167,11 @@ fn alarms_use_full_docs_urls_when_configured() {
             ("CopyFailed", "reference/copy.md"),
             ("CopyMissing", "reference/copy.md"),
             ("CopyTooOld", "reference/copy.md"),
-            ("MembersMissing", "status.md#find-your-case"),
+            ("MembersMissing", "status.md#symptoms"),
             ("DataReplaced", "restore.md#etcd-is-empty-or-has-old-data"),
             (
                 "SnapshotsDoubtful",
-                "security.md#if-your-cluster-is-taken-over",
+                "security.md#if-your-cluster-is-compromised",
             ),
         ] {
             let description = stack.properties(alarm)["AlarmDescription"]

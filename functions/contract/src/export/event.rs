@@ -29,7 +29,7 @@ event! {
         /// The name of the backup to restore, from `list` mode.
         backup: String,
         /// Restores the backup even if [etcd-manager's
-        /// compatibility](#which-etcd-manager-can-restore-it) is unknown.
+        /// compatibility](#etcd-manager-compatibility) is unknown.
         allow_unknown_etcd_manager: bool = Switch(false),
         /// The ID of the plan to apply, filled in by the plan's response.
         plan: String,

@@ -45,7 +45,7 @@ event! {
         /// members keep their current volumes.
         cut_over: bool = Switch(defaults::CUT_OVER),
         /// If set to `empty`, also retires the volumes of members not in `members`. You then
-        /// [replace](../repairs.md#one-of-three-members-is-lost) those members. `members` must form
+        /// [replace](../repairs.md#replace-a-lost-member) those members. `members` must form
         /// a quorum.
         others: String,
         /// Restores even if some members have no snapshot. Overrides
@@ -102,7 +102,7 @@ event! {
                                                      newest snapshot"),
         /// In `apply` mode: the volumes to retire.
         retire: Vec<String>,
-        /// In `apply` mode: the members of each [stage](../restore.md#two-stages).
+        /// In `apply` mode: the members of each [stage](../restore.md#two-stage-restores).
         stages: Vec<Vec<String>>,
         /// In `apply` mode: the stage to apply, starting at 1.
         stage: u32 = Number(defaults::STAGE),

@@ -55,14 +55,14 @@ mod tests {
     fn links_are_absolute_when_base_url_is_set() {
         let step = Step::new(text!["Check etcd (", links::ETCDCTL_ON_NODE, ")"]);
         let steps: Steps = [step].into_iter().collect();
-        let path = "Check etcd (docs/repairs.md#etcdctl-on-a-master)";
+        let path = "Check etcd (docs/repairs.md#run-etcdctl)";
         assert_eq!(
             DocsBaseUrl(String::new()).json(&steps),
             json!({"next_steps": [path]})
         );
 
         let docs = DocsBaseUrl("https://example.com/v1/".to_owned());
-        let link = "Check etcd (https://example.com/v1/docs/repairs.md#etcdctl-on-a-master)";
+        let link = "Check etcd (https://example.com/v1/docs/repairs.md#run-etcdctl)";
         assert_eq!(docs.json(&steps), json!({"next_steps": [link]}));
         assert_eq!(
             docs.render_message(&text!["see ", links::RESTORE]),

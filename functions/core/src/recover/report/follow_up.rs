@@ -190,7 +190,7 @@ fn terraform_step(observed: &ObservedCluster, record: &RecoveryRecord) -> Step {
 
 /// Returns a replacement step for each restored member that etcd-manager cannot start. The others
 /// elected a leader without it, so its log may have entries that the leader lacks. Starting it now
-/// could make it hang or diverge (docs/restore.md#two-stages).
+/// could make it hang or diverge (docs/restore.md#two-stage-restores).
 fn unstartable_member_steps(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Step> {
     let unconfirmed = record.unconfirmed_members().unwrap_or_default();
     let mut steps = Vec::new();

@@ -1,5 +1,5 @@
 //! Checks etcd-manager's backup stores, whose contents can make it move all data aside at startup
-//! (docs/restore.md#what-destroys-a-healthy-etcd-cluster).
+//! (docs/restore.md#check-the-backup-store).
 
 mod checks;
 pub(super) mod protokube;

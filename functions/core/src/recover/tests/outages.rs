@@ -28,7 +28,7 @@ fn zone_outage_refuses_new_recovery() {
         for expected in [
             "eu-central-1a may be down",
             "terminate-instances --instance-ids i-a1`",
-            "#a-zone-is-lost",
+            "#an-availability-zone-is-down",
         ] {
             assert!(output.contains(expected), "{output}");
         }

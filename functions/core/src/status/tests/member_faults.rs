@@ -427,7 +427,7 @@ fn full_database_needs_compaction_despite_earlier_intact_point() {
     let steps = [
         "NOSPACE",
         "Compact and defragment",
-        "#etcds-database-is-full",
+        "#the-database-is-full",
         "etcdctl alarm disarm",
         "with a new backup",
     ];

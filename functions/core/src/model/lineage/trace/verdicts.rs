@@ -2,7 +2,7 @@
 //!
 //! etcd-manager moves the data to `data-trashcan/` and creates a new etcd cluster on the same
 //! volumes when it restores a backup from its store, when such a restore fails, or when the store
-//! lacks `control/etcd-cluster-created` (docs/restore.md#what-destroys-a-healthy-etcd-cluster). It
+//! lacks `control/etcd-cluster-created` (docs/restore.md#check-the-backup-store). It
 //! also restores a backup when etcd is downgraded, or upgraded by several minor versions
 //! (`UpgradeInPlaceSupported` and `stopForUpgrade`, etcd-manager). If all volumes are lost, kops
 //! creates blank ones, on which a new etcd can start.
