@@ -4,7 +4,7 @@ use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 
-use super::offer::Suggestion;
+use super::advise::Suggestion;
 use super::suggestion::{
     better_data, is_discarded, is_refused, restores_as_recommended, use_copies,
 };

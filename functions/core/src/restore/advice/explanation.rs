@@ -7,9 +7,10 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::restore::{Event, Highlights};
 use etcd_backup_contract::warning::Warning;
 
+use super::advise::Suggestion;
 use super::data_refusal::data_refusal;
 use super::joint_offer::{Joining, describe_offers};
-use super::offer::{Offer, Suggestion};
+use super::offer::Offer;
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
 use super::suggestion::{suggest, suggest_without_plan};

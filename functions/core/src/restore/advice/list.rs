@@ -11,7 +11,8 @@ use etcd_backup_contract::status::{EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
-use super::offer::{Advisor, Suggestion};
+use super::advise::Suggestion;
+use super::offer::Advisor;
 use super::other_clusters::RestoreChoice;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};

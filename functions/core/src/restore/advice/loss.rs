@@ -11,7 +11,7 @@ use etcd_backup_contract::humanize::{etcd_clusters, members};
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::{text, verify};
 
-use super::offer::{Advisor, Offer};
+use super::offer::{Advisor, Keep, Loss, Offer};
 use crate::model::catalog::{DataEntry, DataRequest};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
@@ -23,28 +23,6 @@ use crate::model::members::replacement::TaggedVolume;
 use crate::model::point::advice::verify_event;
 use crate::model::volume_plan::newer_data::awaited_point;
 use crate::restore::evidence::EtcdClusterEvidence;
-
-/// Data that a restore would lose.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Loss {
-    finding: Text,
-    keep: Keep,
-    /// The plan event that accepts the loss.
-    accept: Event,
-}
-
-/// How to keep the data.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Keep {
-    /// Remove the tags of a member's other volumes, with this advice.
-    Untag(Text),
-    Rebuild {
-        /// Whether `recover` would be refused until a zone is back.
-        awaits_zone: bool,
-    },
-    Wait,
-    Verify(Slot),
-}
 
 impl Advisor<'_> {
     /// Returns the request as the operator made it, if restoring `selected` needs their decision.

@@ -1,6 +1,7 @@
 //! Explains a plan to the operator: the diagnosis, the steps, and what to send next. Nothing here
 //! changes what an apply does.
 
+mod advise;
 mod data_refusal;
 mod diagnosis;
 pub(super) mod explanation;

@@ -7,8 +7,6 @@ use etcd_backup_contract::restore::{Event, ResolvedRequest, foreign_snapshot_cau
 use etcd_backup_contract::{field, humanize, text};
 use jiff::Timestamp;
 
-use super::loss::Loss;
-use super::question::Question;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
@@ -33,28 +31,26 @@ pub(crate) struct Offer {
     pub loss: Option<Loss>,
 }
 
-/// What the operator should do about one etcd cluster, other than follow a plan's steps.
-pub(crate) enum Suggestion {
-    /// Plan it in this way. Other etcd clusters can join that plan.
-    Plan(Box<Offer>),
-    /// Choose between a new etcd's data and the data that it replaced.
-    Question(Box<Question>),
-    /// Repair it, or restore another etcd cluster instead.
-    NoRestore(Text),
-    /// Make a decision, or continue with another restore.
-    Other(Text),
+/// Data that a restore would lose.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Loss {
+    pub(super) finding: Text,
+    pub(super) keep: Keep,
+    /// The plan event that accepts the loss.
+    pub(super) accept: Event,
 }
 
-impl From<Question> for Suggestion {
-    fn from(question: Question) -> Self {
-        Self::Question(Box::new(question))
-    }
-}
-
-impl From<Offer> for Suggestion {
-    fn from(offer: Offer) -> Self {
-        Self::Plan(Box::new(offer))
-    }
+/// How to keep the data.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Keep {
+    /// Remove the tags of a member's other volumes, with this advice.
+    Untag(Text),
+    Rebuild {
+        /// Whether `recover` would be refused until a zone is back.
+        awaits_zone: bool,
+    },
+    Wait,
+    Verify(Slot),
 }
 
 /// Makes offers for one etcd cluster that keep the operator's choices.
@@ -98,37 +94,6 @@ impl<'a> Advisor<'a> {
             copied_from: Some(&copies.region),
             ..self
         }
-    }
-
-    /// Returns the advice to restore the recommended data, which also names any that it skips.
-    pub(crate) fn advise(&self, evidence: &EtcdClusterEvidence<'_>) -> Option<Suggestion> {
-        let best = self.catalog.recommend(self.wanted)?;
-        if let Some(question) = self.question(&best) {
-            return Some(question.into());
-        }
-        if let Some(offer) = self.ask_about_loss(evidence, best.entry) {
-            return Some(offer.into());
-        }
-        let mut offer = self.offer(&best);
-        let mut description = describe(&best, self.now);
-        let skipped = self.catalog.newer_data(best.entry.time, self.wanted);
-        let mut skipped = skipped.filter(|_| !best.is_searching);
-        if let Some(region) = self.copied_from {
-            let id = self.etcd_cluster;
-            description = text!["For {id}, use the copies from {region}. ", description];
-            for undo in self.catalog.lineage.late_undos() {
-                description.push(text![". In the source, ", undo.finding()]);
-            }
-            // This region may have a point of the same time.
-            if let Some(skipped) = &mut skipped {
-                skipped.name = format!("{} of {region}", skipped.name);
-            }
-        }
-        offer.explanations.insert(0, description);
-        if let Some(skipped) = skipped {
-            offer.explanations.insert(0, skipped.describe().into());
-        }
-        Some(offer.into())
     }
 
     pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {

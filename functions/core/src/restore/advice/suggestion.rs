@@ -9,8 +9,9 @@ use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, humanize, text};
 
+use super::advise::Suggestion;
 use super::diagnosis::untagged_volumes;
-use super::offer::{self, Offer, Suggestion};
+use super::offer::{self, Offer};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
 use super::zone_outage;
