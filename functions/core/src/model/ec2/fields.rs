@@ -7,8 +7,8 @@ use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{defaults, field};
 
-use super::ids::{EtcdCluster, EtcdClusterId, Region, Zone};
-use super::scope::ClusterSet;
+use super::ids::{EtcdClusterId, Region, Zone};
+use super::scope::{ClusterSet, parse_etcd_cluster};
 use super::slot::Slot;
 
 /// The recovery point that an event requests.
@@ -51,15 +51,6 @@ pub(crate) fn parse_etcd_cluster_id(
     };
     let name = parse_etcd_cluster(name)?;
     Ok(EtcdClusterId { cluster, name })
-}
-
-/// Parses `etcd_cluster` where it names a single etcd cluster.
-pub(crate) fn parse_etcd_cluster(name: &str) -> Result<EtcdCluster, Text> {
-    if name.contains(',') {
-        let reason = "takes one name here; send an event for each etcd cluster";
-        return Err(field_error(field!(restore.etcd_cluster), reason));
-    }
-    with_field_name(field!(restore.etcd_cluster), EtcdCluster::parse(name))
 }
 
 /// Parses `cluster` and `etcd_cluster`, which defaults to `main`.

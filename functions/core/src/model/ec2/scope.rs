@@ -6,7 +6,6 @@ use std::fmt;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::field;
 
-use super::fields::parse_etcd_cluster;
 use super::ids::{Cluster, EtcdCluster, EtcdClusterId};
 
 /// The kops clusters that the function manages (`CLUSTERS`).
@@ -137,6 +136,16 @@ impl Scope {
                 .as_ref()
                 .is_none_or(|name| *name == etcd_cluster.name)
     }
+}
+
+/// Parses `etcd_cluster` where it names a single etcd cluster.
+pub(super) fn parse_etcd_cluster(name: &str) -> Result<EtcdCluster, Text> {
+    if name.contains(',') {
+        let reason = "takes one name here; send an event for each etcd cluster";
+        return Err(field_error(field!(restore.etcd_cluster), reason));
+    }
+    EtcdCluster::parse(name)
+        .map_err(|error| field_error(field!(restore.etcd_cluster), error.to_string()))
 }
 
 fn comma_separated(clusters: &BTreeSet<Cluster>) -> String {

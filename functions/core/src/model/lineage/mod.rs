@@ -12,6 +12,7 @@ pub(crate) mod late_undo;
 pub(crate) mod regions;
 pub mod replacement;
 mod retention;
+mod sources;
 pub(crate) mod switches;
 #[cfg(test)]
 mod tests;
@@ -25,7 +26,7 @@ use jiff::{SignedDuration, Timestamp};
 pub(crate) use self::branch::{Branch, MAX_IGNORED_RUN};
 use self::late_undo::SparedRun;
 use self::regions::RestoredCopy;
-pub(crate) use self::trace::LineageSources;
+pub(crate) use self::sources::LineageSources;
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::baseline::Baseline;
-use super::regions::CopiedPoints;
+use super::sources::LineageSources;
 use super::switches::{Switch, VolumeOrigin, find_switches};
 use super::{Line, LineId, Lineage, Origin};
 use crate::model::ec2::ids::{Member, VolumeId};
@@ -20,35 +20,6 @@ use crate::model::ec2::volume::Volume;
 use crate::model::point::deletion::{accepted_at, split_by_cluster, starts_new_cluster};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
-use crate::model::recovery::record::RecoveryRecord;
-
-/// What a caller knows besides the recovery points. `volumes` and `records` may cover other etcd clusters.
-#[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct LineageSources<'a> {
-    pub volumes: &'a [Volume],
-    /// The members' current volumes.
-    pub members: &'a [(Member, &'a Volume)],
-    pub records: &'a [RecoveryRecord],
-    /// The etcd cluster's scheduled copies.
-    pub copies: &'a [CopiedPoints],
-    /// How many of the oldest points belong to deleted clusters with the same name.
-    pub deleted_points: usize,
-}
-
-impl<'a> LineageSources<'a> {
-    pub(crate) fn new(
-        volumes: &'a [Volume],
-        records: &'a [RecoveryRecord],
-        copies: &'a [CopiedPoints],
-    ) -> Self {
-        Self {
-            volumes,
-            records,
-            copies,
-            ..Self::default()
-        }
-    }
-}
 
 struct Tracer<'a> {
     lineage: Lineage,

@@ -9,14 +9,6 @@ use etcd_backup_contract::{links, text};
 use super::verdict::VerdictTag;
 use crate::model::ec2::ids::{EtcdCluster, Member};
 
-/// Returns the version if it is 3.0 to 3.2, whose `etcdctl` lacks `--cluster` and
-/// `endpoint hashkv`.
-pub(super) fn early_version(version: &str) -> Option<&'static str> {
-    ["3.0", "3.1", "3.2"]
-        .into_iter()
-        .find(|early| *early == version)
-}
-
 /// The `etcdctl` variant that ships with a cluster's etcd version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum EtcdctlVersion {

@@ -3,10 +3,9 @@
 use etcd_backup_contract::findings::Findings;
 use jiff::Timestamp;
 
-use crate::model::raft::etcdctl::early_version;
 use crate::model::raft::position::{LogEnd, RaftPosition, Voters};
 use crate::model::raft::startup::PositionUnknown;
-use crate::model::raft::verdict::{Verdict, VerdictTag};
+use crate::model::raft::verdict::{Verdict, VerdictTag, early_version};
 
 /// Returns the member's Raft position if its data is restorable, or an error with the verdict.
 pub(crate) fn position(findings: &Findings) -> Result<RaftPosition, PositionUnknown> {

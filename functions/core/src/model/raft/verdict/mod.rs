@@ -28,6 +28,14 @@ pub fn parse_verdict(value: &str) -> Option<Verdict> {
         .find(|verdict| verdict.name() == first)
 }
 
+/// Returns the version if it is 3.0 to 3.2, whose `etcdctl` lacks `--cluster` and
+/// `endpoint hashkv`.
+pub(super) fn early_version(version: &str) -> Option<&'static str> {
+    ["3.0", "3.1", "3.2"]
+        .into_iter()
+        .find(|early| *early == version)
+}
+
 /// The parsed value of the `etcd-backup/verified` tag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerdictTag {

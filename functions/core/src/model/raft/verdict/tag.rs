@@ -33,10 +33,9 @@ use std::fmt::{self, Write as _};
 use etcd_backup_contract::findings::Layout;
 use jiff::Timestamp;
 
-use super::VerdictTag;
+use super::{VerdictTag, early_version};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::MAX_VALUE_LEN;
-use crate::model::raft::etcdctl::early_version;
 use crate::model::raft::position::RaftPosition;
 
 /// The tag's first word while verification is in progress.
