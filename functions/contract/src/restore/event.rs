@@ -1,8 +1,15 @@
 //! The restore event, which operators send and which plans and results return.
 
 use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Deserializer;
+use serde::de::{Error, SeqAccess, Visitor};
 
 use crate::defaults;
+
+/// The most etcd clusters in one event. kops creates at most four.
+pub const MAX_PARTS: usize = 10;
 
 event! {
     /// A request to `plan` or `restore`. docs/reference/restore.md says which fields belong
@@ -117,7 +124,7 @@ event! {
         old_volumes: Vec<String>,
         /// The events of the cluster's other etcd clusters, for a [joint
         /// restore](#joint-restores).
-        #[serde(deserialize_with = "super::joint::deserialize_parts")]
+        #[serde(deserialize_with = "deserialize_parts")]
         also: Vec<Event>,
     }
 }
@@ -180,4 +187,48 @@ names! {
         /// Undo a restore.
         Undo = "undo",
     }
+}
+
+/// Reads `also`, and stops at the first part that is too many. An empty part takes 3 bytes in JSON,
+/// but about 900 as an [`Event`].
+fn deserialize_parts<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Vec<Event>>, D::Error> {
+    deserializer.deserialize_option(PartsVisitor)
+}
+
+struct PartsVisitor;
+
+impl<'de> Visitor<'de> for PartsVisitor {
+    type Value = Option<Vec<Event>>;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("a list of events")
+    }
+
+    fn visit_none<E>(self) -> Result<Self::Value, E> {
+        Ok(None)
+    }
+
+    fn visit_some<D: Deserializer<'de>>(self, list: D) -> Result<Self::Value, D::Error> {
+        list.deserialize_seq(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        let mut parts = Vec::new();
+        while let Some(part) = list.next_element()? {
+            parts.push(part);
+            // The event that has the list is a part too.
+            if parts.len() == MAX_PARTS {
+                return Err(A::Error::custom(too_many_parts()));
+            }
+        }
+        Ok(Some(parts))
+    }
+}
+
+/// Says why an event with more than [`MAX_PARTS`] is refused.
+#[must_use]
+pub fn too_many_parts() -> String {
+    format!("a restore covers at most {MAX_PARTS} etcd clusters")
 }

@@ -1,15 +1,7 @@
 //! Splits a joint event into one event for each etcd cluster, and joins such events.
 
-use std::fmt;
-
-use serde::Deserializer;
-use serde::de::{Error, SeqAccess, Visitor};
-
 use super::{Event, Mode};
 use crate::defaults;
-
-/// The most etcd clusters in one event. kops creates at most four.
-pub const MAX_PARTS: usize = 10;
 
 impl Event {
     /// Returns each etcd cluster's own event. A part under `also` takes from the first the mode, the
@@ -123,48 +115,4 @@ impl Event {
             &mut self.allow_split_zones,
         ]
     }
-}
-
-/// Reads `also`, and stops at the first part that is too many. An empty part takes 3 bytes in JSON,
-/// but about 900 as an [`Event`].
-pub(super) fn deserialize_parts<'de, D: Deserializer<'de>>(
-    deserializer: D,
-) -> Result<Option<Vec<Event>>, D::Error> {
-    deserializer.deserialize_option(PartsVisitor)
-}
-
-struct PartsVisitor;
-
-impl<'de> Visitor<'de> for PartsVisitor {
-    type Value = Option<Vec<Event>>;
-
-    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a list of events")
-    }
-
-    fn visit_none<E>(self) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-
-    fn visit_some<D: Deserializer<'de>>(self, list: D) -> Result<Self::Value, D::Error> {
-        list.deserialize_seq(self)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
-        let mut parts = Vec::new();
-        while let Some(part) = list.next_element()? {
-            parts.push(part);
-            // The event that has the list is a part too.
-            if parts.len() == MAX_PARTS {
-                return Err(A::Error::custom(too_many_parts()));
-            }
-        }
-        Ok(Some(parts))
-    }
-}
-
-/// Says why an event with more than [`MAX_PARTS`] is refused.
-#[must_use]
-pub fn too_many_parts() -> String {
-    format!("a restore covers at most {MAX_PARTS} etcd clusters")
 }

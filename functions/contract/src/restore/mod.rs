@@ -3,14 +3,14 @@
 mod event;
 mod highlights;
 mod joint;
+mod joint_highlights;
 mod list;
 mod messages;
 mod resolved;
 mod result;
 
-pub use event::{Event, Mode};
+pub use event::{Event, MAX_PARTS, Mode, too_many_parts};
 pub use highlights::{EtcdState, Highlights, NewerData};
-pub use joint::{MAX_PARTS, too_many_parts};
 pub use list::{ListOutcome, ListResult, ListedMember, ListedPoint, ListedState};
 pub use messages::{Headline, NextAction, PlanState, Tone, foreign_snapshot_caution, is_denied};
 pub use resolved::ResolvedRequest;
