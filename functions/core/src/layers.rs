@@ -3,6 +3,7 @@
 //! The check scans the sources, because the compiler does not restrict imports within a crate.
 //! Tests are exempt.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -74,6 +75,14 @@ impl ModuleSource {
         self.module
             .iter()
             .any(|part| ["tests", "fixtures"].contains(&part.as_str()))
+    }
+
+    fn is_sibling_of(&self, other: &Self) -> bool {
+        self.module != other.module && self.parent() == other.parent()
+    }
+
+    fn parent(&self) -> &[String] {
+        &self.module[..self.module.len() - 1]
     }
 
     /// Returns every `crate` or `super` path in the file, resolved from the crate root.
@@ -195,6 +204,34 @@ fn model_modules_import_only_lower_layers() {
             );
         }
     }
+}
+
+/// This does not follow a name that the parent module re-exports.
+#[test]
+fn sibling_files_do_not_import_each_other_in_a_circle() {
+    let sources = sources();
+    let mut imports = Vec::new();
+    for source in &sources {
+        let paths = source.paths();
+        for sibling in sources.iter().filter(|it| it.is_sibling_of(source)) {
+            if paths.iter().any(|path| path.starts_with(&sibling.module)) {
+                imports.push((source.module.join("::"), sibling.module.join("::")));
+            }
+        }
+    }
+    // Each file in a circle both imports and is imported, so peel off all others.
+    loop {
+        let count = imports.len();
+        let (importers, imported): (BTreeSet<_>, BTreeSet<_>) = imports.iter().cloned().unzip();
+        imports.retain(|(from, to)| imported.contains(from) && importers.contains(to));
+        if imports.len() == count {
+            break;
+        }
+    }
+    assert!(
+        imports.is_empty(),
+        "these imports form a circle: {imports:?}. Move what both files need into one of them"
+    );
 }
 
 #[test]
