@@ -129,7 +129,7 @@ impl<'a> HealthAssessor<'a> {
         let all: Vec<_> = all_states.zip(&diagnoses).collect();
         let mut standby =
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
-        standby.retain(|standby| standby.is_failing_over || standby.has_local_data);
+        standby.retain(|standby| standby.is_failing_over || standby.local.exists());
         let backups = &self.listing.snapshots.trusted;
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
@@ -425,7 +425,7 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         report.steps = vec![Step::new(own.advice())];
     } else if let Some(first) = own.or_else(sibling) {
         if let Some(own) = own.filter(|_| has_volumes && !report.need.is_urgent()) {
-            if own.is_running {
+            if own.has_started_empty() {
                 report.need = Need::Compare;
                 report.urgency.need = Need::Compare;
                 report.finding = Some(FindingKind::CopiesNotRestored);

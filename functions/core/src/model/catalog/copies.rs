@@ -84,21 +84,27 @@ impl DataCatalog {
     /// Returns the copies that a restore of this region's data would skip. A time limit hides none,
     /// because a point from before a failover is stale whenever it was taken.
     pub(crate) fn skipped_copies(&self, request: &DataRequest) -> Option<&CopiedHistory> {
-        let skipped = |request: &DataRequest| match self.choose_history(request) {
-            HistoryChoice::Local => None,
-            HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => Some(copies),
-        };
         let newest = DataRequest::default();
-        skipped(request).or_else(|| skipped(&newest)).or_else(|| {
-            self.copies.iter().find(|copies| {
-                let best = copies.catalog.recommend(&newest);
-                let source = &copies.catalog.lineage;
-                let wanted = self
-                    .lineage
-                    .wanted_region(&copies.region, source, request.as_of());
-                best.is_some_and(|best| best.entry.point.is_some()) && wanted != WantedRegion::This
-            })
+        for request in [request, &newest] {
+            match self.choose_history(request) {
+                HistoryChoice::Copies(copies) | HistoryChoice::Both(copies) => return Some(copies),
+                HistoryChoice::Local => {}
+            }
+        }
+        // This region's data is the choice even if it is only probably the wanted data. Any doubt
+        // is worth a warning.
+        self.copies.iter().find(|copies| {
+            let best = copies.catalog.recommend(&newest);
+            let is_trusted = best.is_some_and(|best| best.entry.point.is_some());
+            is_trusted && self.wanted_region(copies, request) != WantedRegion::This
         })
+    }
+
+    /// Returns which region had the wanted data at the requested time.
+    fn wanted_region(&self, copies: &CopiedHistory, request: &DataRequest) -> WantedRegion {
+        let source = &copies.catalog.lineage;
+        self.lineage
+            .wanted_region(&copies.region, source, request.as_of())
     }
 
     /// Returns `None` if this region's data wins over the best of the copies.
@@ -131,11 +137,7 @@ impl DataCatalog {
             let is_chosen = request.limit == Some(local.time);
             return (!is_chosen).then_some(HistoryChoice::Both(copies));
         }
-        let source = &copies.catalog.lineage;
-        match self
-            .lineage
-            .wanted_region(&copies.region, source, request.as_of())
-        {
+        match self.wanted_region(copies, request) {
             WantedRegion::This | WantedRegion::ProbablyThis => None,
             WantedRegion::Source => Some(HistoryChoice::Copies(copies)),
             WantedRegion::Unknown => Some(HistoryChoice::Both(copies)),

@@ -29,24 +29,74 @@ const MAX_FAILBACK_TIME: SignedDuration = SignedDuration::from_hours(24);
 pub(crate) struct StandbyEtcdCluster {
     pub id: EtcdClusterId,
     pub copies: CopiedHistory,
-    /// Whether this region has data of its own, as in a failback.
-    pub has_local_data: bool,
+    pub local: LocalData,
     /// Whether the failover has begun, so that nodes could start without this etcd cluster.
     pub is_failing_over: bool,
-    /// Whether the nodes have started a new etcd on kops' blank volumes.
-    pub is_running: bool,
+}
+
+/// What this region has of an etcd cluster whose copies could be restored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LocalData {
+    /// It has no volumes, and no data that competes with the copies.
+    Nothing,
+    /// kops has created blank volumes, and no backup shows data on them.
+    BlankVolumes,
+    /// It has data of its own, as in a failback, and no node has its volumes.
+    Stopped,
+    /// The nodes have started a new etcd on kops' blank volumes.
+    StartedEmpty,
+    /// The nodes run an etcd with a history of its own, so this region is no standby for it.
+    InUse,
+}
+
+impl LocalData {
+    /// `points` and `live` are this region's recovery points and member volumes.
+    fn assess(
+        choice: HistoryChoice<'_>,
+        copies: &CopiedHistory,
+        points: &[RecoveryPoint],
+        live: &[&Volume],
+    ) -> Self {
+        let competes_with_copies = matches!(choice, HistoryChoice::Both(_));
+        if copies.has_only_blank_volumes && !competes_with_copies {
+            if live.is_empty() {
+                return Self::Nothing;
+            }
+            return Self::BlankVolumes;
+        }
+        if !live.iter().any(|volume| volume.is_attached()) {
+            return Self::Stopped;
+        }
+        let mut backed_up = points.iter().flat_map(RecoveryPoint::source_volumes);
+        let had_other_volumes = backed_up.any(|id| live.iter().all(|volume| volume.id != *id));
+        if copies.has_only_blank_volumes && !had_other_volumes {
+            Self::StartedEmpty
+        } else {
+            Self::InUse
+        }
+    }
+
+    /// Returns whether this region has data of its own.
+    pub(crate) fn exists(self) -> bool {
+        !matches!(self, Self::Nothing | Self::BlankVolumes)
+    }
 }
 
 impl StandbyEtcdCluster {
+    /// Returns whether the nodes have started a new etcd on kops' blank volumes.
+    pub(crate) fn has_started_empty(&self) -> bool {
+        self.local == LocalData::StartedEmpty
+    }
+
     /// Returns whether the operator has yet to choose between this region's data and the copies.
     pub(crate) fn is_undecided(&self) -> bool {
-        self.has_local_data && !self.is_failing_over
+        self.local.exists() && !self.is_failing_over
     }
 
     /// Returns the advice for an operator who may be about to start the nodes.
     pub(crate) fn advice(&self) -> Text {
         let (name, region) = (&self.id.name, &self.copies.region);
-        if self.is_running {
+        if self.has_started_empty() {
             return text![
                 "etcd {name} has started empty here, and lacks the data in its copies from \
                  {region}. To choose between them, ",
@@ -82,8 +132,8 @@ pub(crate) fn standby_etcd_clusters(
             trusted.push(snapshot.clone());
         }
     }
-    let local = group_points(trusted);
-    let local_points = |id: &EtcdClusterId| local.get(id).map_or(&[][..], Vec::as_slice);
+    let points = group_points(trusted);
+    let local_points = |id: &EtcdClusterId| points.get(id).map_or(&[][..], Vec::as_slice);
     let mut catalogs = BTreeMap::new();
     for id in with_copies.keys() {
         let catalog = DataCatalog::new(id, local_points(id), snapshots, volumes, now);
@@ -97,38 +147,23 @@ pub(crate) fn standby_etcd_clusters(
 
     let mut standby = Vec::new();
     for (&id, catalog) in &catalogs {
-        let Some((copies, has_local_data)) = catalog.standby_copies(now) else {
-            continue;
-        };
-        let live = || live_member_volumes(volumes, id).map(|(volume, _)| volume);
-        // In a planned move, the source may be deleted before its copies are restored.
-        let awaits_data = !has_local_data && live().next().is_some();
-        let is_deleted = copies.points.first().is_none_or(|last| {
-            !awaits_data && (copies.is_deleted() || remains.was_removed(id, Some(last.slot.time())))
-        });
         let is_being_restored = restores.iter().any(|restore| restore.etcd_cluster == *id);
-        let is_running = has_local_data && live().any(Volume::is_attached);
-        let mut backed_up = local_points(id)
-            .iter()
-            .flat_map(RecoveryPoint::source_volumes);
-        let has_started_empty =
-            copies.has_only_blank_volumes && backed_up.all(|id| live().any(|it| it.id == *id));
-        let has_own_history = is_running && !has_started_empty;
-        if is_deleted
-            || is_trial_cluster(id.cluster.as_str())
-            || is_being_restored
-            || has_own_history
-        {
+        if is_being_restored || is_trial_cluster(id.cluster.as_str()) {
             continue;
         }
-        let is_failing_over = if has_local_data {
-            let same_cluster = catalogs
-                .iter()
-                .filter(|(other, _)| other.cluster == id.cluster);
-            !copies.is_wiped()
-                && same_cluster
-                    .filter_map(|(_, other)| other.copies_from(&copies.region))
-                    .any(|other| other.is_restored_since(now - MAX_FAILBACK_TIME))
+        let choice = catalog.choose_history(&DataRequest::default());
+        let Some(copies) = catalog.standby_copies(choice, now) else {
+            continue;
+        };
+        let live: Vec<&Volume> = live_member_volumes(volumes, id)
+            .map(|(volume, _)| volume)
+            .collect();
+        let local = LocalData::assess(choice, copies, local_points(id), &live);
+        if local == LocalData::InUse || is_deleted(id, copies, local, &remains) {
+            continue;
+        }
+        let is_failing_over = if local.exists() {
+            has_failback_begun(id, copies, &catalogs, now)
         } else {
             let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
             with_volumes.any(|other| other.cluster == id.cluster)
@@ -136,9 +171,8 @@ pub(crate) fn standby_etcd_clusters(
         standby.push(StandbyEtcdCluster {
             id: id.clone(),
             copies: copies.clone(),
-            has_local_data,
+            local,
             is_failing_over,
-            is_running,
         });
     }
     standby.sort_by_cached_key(|standby| {
@@ -148,21 +182,60 @@ pub(crate) fn standby_etcd_clusters(
     standby
 }
 
+/// Returns whether the etcd cluster was deleted, so that nobody will restore its copies.
+fn is_deleted(
+    id: &EtcdClusterId,
+    copies: &CopiedHistory,
+    local: LocalData,
+    remains: &ClusterRemains,
+) -> bool {
+    let Some(last) = copies.points.first() else {
+        return true;
+    };
+    // In a planned move, the source may be deleted before its copies are restored.
+    if local == LocalData::BlankVolumes {
+        return false;
+    }
+    copies.is_deleted() || remains.was_removed(id, Some(last.slot.time()))
+}
+
+/// Returns whether the operator has chosen these copies over this region's data, by recently
+/// restoring an etcd cluster of the same cluster from their region.
+fn has_failback_begun(
+    id: &EtcdClusterId,
+    copies: &CopiedHistory,
+    catalogs: &BTreeMap<&EtcdClusterId, DataCatalog>,
+    now: Timestamp,
+) -> bool {
+    if copies.is_wiped() {
+        return false;
+    }
+    catalogs
+        .iter()
+        .filter(|(other, _)| other.cluster == id.cluster)
+        .filter_map(|(_, catalog)| catalog.copies_from(&copies.region))
+        .any(|other| other.is_restored_since(now - MAX_FAILBACK_TIME))
+}
+
 impl DataCatalog {
-    /// Returns the copies that a failover would restore, even if none is usable, and whether this
-    /// region has data of its own.
-    fn standby_copies(&self, now: Timestamp) -> Option<(&CopiedHistory, bool)> {
-        let newest = DataRequest::default();
-        let copies = match self.choose_history(&newest) {
-            HistoryChoice::Both(copies) => return Some((copies, true)),
+    /// Returns the copies that a failover would restore, even if none is usable.
+    fn standby_copies<'a>(
+        &'a self,
+        choice: HistoryChoice<'a>,
+        now: Timestamp,
+    ) -> Option<&'a CopiedHistory> {
+        let copies = match choice {
+            HistoryChoice::Both(copies) => return Some(copies),
             HistoryChoice::Copies(copies) => copies,
-            HistoryChoice::Local if self.recommend(&newest).is_some() => return None,
+            HistoryChoice::Local if self.recommend(&DataRequest::default()).is_some() => {
+                return None;
+            }
             HistoryChoice::Local => self.copies.iter().find(|copies| {
                 let oldest = copies.points.last();
                 oldest.is_some_and(|oldest| now.duration_since(oldest.started()) > FIRST_COPY_GRACE)
             })?,
         };
-        (!copies.is_restored).then_some((copies, !copies.has_only_blank_volumes))
+        (!copies.is_restored).then_some(copies)
     }
 
     /// Returns the points that show best whether the etcd cluster still exists: `local`, or those

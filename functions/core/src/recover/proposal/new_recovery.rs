@@ -133,7 +133,7 @@ fn refuse_failover(proposer: &Proposer<'_>) -> Result<(), Refusal> {
     let standby = standby_etcd_clusters(snapshots, &proposer.observed.volumes, proposer.now);
     let Some(main) = standby
         .into_iter()
-        .find(|standby| standby.id.is_main() && !standby.has_local_data)
+        .find(|standby| standby.id.is_main() && !standby.local.exists())
     else {
         return Ok(());
     };
