@@ -261,7 +261,8 @@ impl LocalHistory<'_> {
             let mut points = group_points(snapshots.trusted.clone());
             let points = points.remove(self.id).unwrap_or_default();
             // This region's volumes say nothing about what happened in the source.
-            let mut source = DataCatalog::new(self.id, &points, &snapshots, &[], now);
+            let mut source =
+                DataCatalog::of_one_region(self.id, &points, &snapshots, &[], &[], now);
             source.lineage.add_copy_times(copies);
             self.record_failover(&region, &mut source);
 

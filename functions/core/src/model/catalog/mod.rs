@@ -33,6 +33,7 @@ use crate::model::members::{MemberList, TagCorrections};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::raft::quorum;
+use crate::model::snapshot::Snapshot;
 
 /// An etcd cluster's recovery points, copies and other tools' snapshots.
 #[derive(Clone)]
@@ -67,31 +68,37 @@ impl DataCatalog {
         volumes: &[Volume],
         now: Timestamp,
     ) -> Self {
+        let copies = own_copies(id, &snapshots.copies);
+        let catalog = Self::of_one_region(id, points, snapshots, volumes, &copies, now);
+        let local = LocalHistory {
+            id,
+            points,
+            catalog: &catalog,
+            volumes,
+        };
+        Self {
+            copies: local.copied_histories(&copies, now),
+            ..catalog
+        }
+    }
+
+    /// Lists one region's own data, without other regions' histories. The scheduled `copies` only
+    /// show the lineage where a failover's volumes came from.
+    fn of_one_region(
+        id: &EtcdClusterId,
+        points: &[RecoveryPoint],
+        snapshots: &ClassifiedSnapshots,
+        volumes: &[Volume],
+        copies: &[Snapshot],
+        now: Timestamp,
+    ) -> Self {
         let members = MemberList::from_volumes(id, volumes, &TagCorrections::from_points(points));
         let deleted = &points[members.own_points(points).len()..];
-        let copies = own_copies(id, &snapshots.copies);
-        let copied_points = CopiedPoints::of(id, &copies);
+        let copied_points = CopiedPoints::of(id, copies);
         let sources = LineageSources::new(volumes, &snapshots.recoveries, &copied_points);
         let lineage = members.lineage(points, sources);
         let mut entries = points::entries(points, volumes, &lineage, now);
-
-        let backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
-        let zones: BTreeMap<&VolumeId, &Zone> = backups
-            .map(|snapshot| (&snapshot.volume.id, &snapshot.volume.zone))
-            .chain(volumes.iter().map(|volume| (&volume.id, &volume.zone)))
-            .collect();
-        let ignored = IgnoredBackup::find(snapshots, id);
-        let mut untrusted = Vec::new();
-        for (index, backup) in ignored.iter().enumerate() {
-            let mut entry = DataEntry::from_ignored(backup, &zones);
-            entry.original = backup.0[0]
-                .slot
-                .filter(|slot| points.iter().any(|it| it.slot == *slot));
-            entry.follows_blank_volumes =
-                follows_blank_volumes(backup, &ignored[index + 1..], volumes, now);
-            untrusted.push(entry);
-        }
-        entries.extend(untrusted);
+        entries.extend(untrusted_entries(id, points, snapshots, volumes, now));
         entries.sort_by_key(|entry| Reverse(entry.time));
 
         let mut catalog = Self {
@@ -101,14 +108,8 @@ impl DataCatalog {
             live_data: LiveData::Continues,
             copies: Vec::new(),
         };
+        // This needs a recommendation, which reads only the entries and the lineage.
         catalog.live_data = catalog.assess_live_data(&members);
-        let local = LocalHistory {
-            id,
-            points,
-            catalog: &catalog,
-            volumes,
-        };
-        catalog.copies = local.copied_histories(&copies, now);
         catalog
     }
 
@@ -185,6 +186,33 @@ impl DataCatalog {
             .find(|entry| entry.is_within(limit))
             .or_else(|| skipped.next())
     }
+}
+
+/// Returns the entries for the backups that are no recovery points, such as other tools' snapshots.
+fn untrusted_entries(
+    id: &EtcdClusterId,
+    points: &[RecoveryPoint],
+    snapshots: &ClassifiedSnapshots,
+    volumes: &[Volume],
+    now: Timestamp,
+) -> Vec<DataEntry> {
+    let backups = points.iter().flat_map(RecoveryPoint::all_snapshots);
+    let zones: BTreeMap<&VolumeId, &Zone> = backups
+        .map(|snapshot| (&snapshot.volume.id, &snapshot.volume.zone))
+        .chain(volumes.iter().map(|volume| (&volume.id, &volume.zone)))
+        .collect();
+    let ignored = IgnoredBackup::find(snapshots, id);
+    let mut entries = Vec::new();
+    for (index, backup) in ignored.iter().enumerate() {
+        let mut entry = DataEntry::from_ignored(backup, &zones);
+        entry.original = backup.0[0]
+            .slot
+            .filter(|slot| points.iter().any(|it| it.slot == *slot));
+        entry.follows_blank_volumes =
+            follows_blank_volumes(backup, &ignored[index + 1..], volumes, now);
+        entries.push(entry);
+    }
+    entries
 }
 
 /// Returns whether a quorum of the backup's volumes were recently created blank, since the last of
