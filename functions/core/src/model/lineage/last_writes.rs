@@ -38,7 +38,7 @@ enum Change {
     Unchanged,
 }
 
-struct ClassifiedPoint<'a> {
+struct PointWithChange<'a> {
     slot: Slot,
     point: &'a TracedPoint,
     change: Change,
@@ -48,7 +48,7 @@ impl<'a> Branch<'a> {
     /// Returns `None` if no point has more than the copy that the branch descends from. The writes
     /// of a new etcd that nobody has accepted do not count.
     pub(crate) fn last_writes(&self) -> Option<LastWrites> {
-        let points = self.classify_points();
+        let points = self.points_with_changes();
         if points.last()?.point.position.is_none() {
             return writes_of_last(&points);
         }
@@ -57,26 +57,30 @@ impl<'a> Branch<'a> {
 
     /// Like [`Self::last_writes`], but only those that a verdict or a restore shows.
     pub(super) fn last_proven_writes(&self) -> Option<LastWrites> {
-        proven_writes(&self.classify_points())
+        proven_writes(&self.points_with_changes())
     }
 
-    /// Returns the points that may have wanted data, oldest first.
-    fn classify_points(&self) -> Vec<ClassifiedPoint<'a>> {
+    /// Returns the points that may have wanted data, oldest first, each with how it differs from
+    /// those before it.
+    fn points_with_changes(&self) -> Vec<PointWithChange<'a>> {
         let progress = |position: &RaftPosition| (position.revision, position.commit);
         let mut last_position = self.restored_copy().and_then(|copy| copy.position.as_ref());
         let mut furthest = last_position.map(progress);
-        let mut points: Vec<ClassifiedPoint<'a>> = Vec::new();
+        let mut points: Vec<PointWithChange<'a>> = Vec::new();
         for (&slot, point) in &self.lineage.points {
-            if !point.has_quorum || !self.continuity(slot).may_be_wanted() || !self.is_by_then(slot)
-            {
+            let may_be_wanted = point.has_quorum && self.continuity(slot).may_be_wanted();
+            if !may_be_wanted || !self.is_by_then(slot) {
                 continue;
             }
             let position = point.position.as_deref();
-            let has_moved = points.last().is_some_and(|it| it.point.line != point.line);
+            let is_on_other_line = points.last().is_some_and(|it| it.point.line != point.line);
             let is_restored = match position.zip(last_position) {
-                // The points that showed a move may have been pruned.
-                Some((new, old)) => new.has_lost_data_since(old) || (has_moved && new != old),
-                None => has_moved,
+                // Lost data also shows a restore, because the points that began its line may have
+                // been pruned.
+                Some((new, old)) => {
+                    new.has_lost_data_since(old) || (is_on_other_line && new != old)
+                }
+                None => is_on_other_line,
             };
             let change = if is_restored {
                 Change::Restored
@@ -89,7 +93,7 @@ impl<'a> Branch<'a> {
                 furthest = position.map(progress);
             }
             last_position = position.or(last_position);
-            points.push(ClassifiedPoint {
+            points.push(PointWithChange {
                 slot,
                 point,
                 change,
@@ -99,7 +103,7 @@ impl<'a> Branch<'a> {
     }
 }
 
-fn proven_writes(points: &[ClassifiedPoint<'_>]) -> Option<LastWrites> {
+fn proven_writes(points: &[PointWithChange<'_>]) -> Option<LastWrites> {
     let last_changed = points
         .iter()
         .rposition(|it| it.change != Change::Unchanged)?;
@@ -107,7 +111,7 @@ fn proven_writes(points: &[ClassifiedPoint<'_>]) -> Option<LastWrites> {
 }
 
 /// Describes the writes that the last of these points has added.
-fn writes_of_last(points: &[ClassifiedPoint<'_>]) -> Option<LastWrites> {
+fn writes_of_last(points: &[PointWithChange<'_>]) -> Option<LastWrites> {
     let (last, earlier) = points.split_last()?;
     let changed = points.iter().filter(|it| it.change != Change::Unchanged);
     let revision = changed

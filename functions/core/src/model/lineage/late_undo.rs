@@ -124,8 +124,9 @@ impl Lineage {
         fork.filter(|_| line == to)
     }
 
-    /// Announces the alarm, if taking etcd off these restored volumes would be a late undo.
-    pub(crate) fn late_undo_notice(
+    /// Warns that an undo will raise the `DataReplaced` alarm, if etcd has run on the `restored`
+    /// volumes for more than a day.
+    pub(crate) fn undo_alarm_warning(
         &self,
         id: &EtcdClusterId,
         points: &[RecoveryPoint],
@@ -137,12 +138,11 @@ impl Lineage {
         // A member that was restored beside running peers begins no line.
         let is_rollback = matches!(self.lines[fork].origin, Origin::Fork { .. })
             && self.lines[fork].first_point == Some(first.slot);
-        let last = self
-            .branch(None)
-            .run_since(fork)
-            .filter(|_| is_rollback)?
-            .last
-            .readable();
+        if !is_rollback {
+            return None;
+        }
+        let long_run = self.branch(None).run_since(fork)?;
+        let last = long_run.last.readable();
         let message = format!(
             "the restored volumes of {id} ran for more than a day, so expect the `DataReplaced` \
              alarm once, after the next verified backup. Recovery point {last} has their data"

@@ -49,7 +49,8 @@ pub(crate) struct Lineage {
     spared_run: Option<SparedRun>,
 }
 
-/// An index into [`Lineage::lines`].
+/// An index into [`Lineage::lines`]. Lines are only appended, so each has a higher index than its
+/// ancestors.
 type LineId = usize;
 
 #[derive(Debug, Clone)]

@@ -124,7 +124,7 @@ impl Lineage {
             return WantedRegion::Unknown;
         };
         let source_state = source_state(&source, &local, restored_at);
-        match (local_state(&local), source_state) {
+        match (local_state_since_failover(&local), source_state) {
             // The failover may have been called off, and then it has discarded nothing.
             (LocalState::NeverRan, _) => WantedRegion::Source,
             (_, SourceState::Idle) => WantedRegion::This,
@@ -184,17 +184,19 @@ fn wanted_after_deletion(local: LastWrites, source: &Branch<'_>) -> WantedRegion
     }
 }
 
-fn local_state(local: &Branch<'_>) -> LocalState {
+fn local_state_since_failover(local: &Branch<'_>) -> LocalState {
     if local.last_writes().is_some() {
         return LocalState::Wrote;
     }
     if local.ends_in_new_etcd() {
         return LocalState::Wiped;
     }
-    // As of an earlier time, what came later also shows that etcd ran.
+    // As of an earlier time, later points also show that etcd ran, if today's data continues that
+    // time's.
     let lineage = local.lineage;
     let leads_to_today = local.as_of.is_none_or(|time| lineage.has_writes_from(time));
-    if lineage.is_attached || (leads_to_today && lineage.branch(None).goes_beyond_failover()) {
+    let ran_later = leads_to_today && lineage.branch(None).goes_beyond_failover();
+    if lineage.is_attached || ran_later {
         LocalState::Idle
     } else {
         LocalState::NeverRan

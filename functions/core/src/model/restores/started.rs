@@ -84,7 +84,8 @@ impl StartedRestore<'_> {
                 .any(|it| it.snapshot.as_ref() == Some(&backup.id))
         };
         let is_held = |backup: &ManagedSnapshot| {
-            claiming_volumes(self.volumes, &backup.member_ref).any(|old| was_attached(old, new[0]))
+            claiming_volumes(self.volumes, &backup.member_ref)
+                .any(|old| stayed_attached_during_restore(old, new[0]))
         };
         let restorable = self.managed.iter().filter(|other| {
             other.member_ref.etcd_cluster == source.member_ref.etcd_cluster
@@ -115,7 +116,7 @@ impl StartedRestore<'_> {
                 .filter(|it| it.is_replaced_by(&volume.id));
             let current = current.map(|(it, _)| it).filter(|it| !new.contains(it));
             let mut old = current.chain(replaced);
-            allows_attached |= old.any(|old| was_attached(old, volume));
+            allows_attached |= old.any(|old| stayed_attached_during_restore(old, volume));
         }
         let has_moved = !zones.is_empty();
         let zones = zones
@@ -146,8 +147,8 @@ impl StartedRestore<'_> {
     }
 }
 
-/// Returns whether a node has had `old` since before `new` was created, which takes the operator's
-/// permission.
-fn was_attached(old: &Volume, new: &Volume) -> bool {
+/// Returns whether a node has had `old` since before `new` was created. A restore replaces such a
+/// volume only with `allow_attached`.
+fn stayed_attached_during_restore(old: &Volume, new: &Volume) -> bool {
     old.attached_since.is_some_and(|since| since < new.created)
 }

@@ -91,7 +91,7 @@ fn new_undo(
         let (id, lineage) = (&points.etcd_cluster, points.lineage());
         draft
             .warnings
-            .extend(lineage.late_undo_notice(id, &points.all, &restored));
+            .extend(lineage.undo_alarm_warning(id, &points.all, &restored));
     }
     check_readiness(proposer, draft)
 }

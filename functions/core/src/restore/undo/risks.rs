@@ -32,7 +32,7 @@ pub(super) fn undo_warnings(
     warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     let restored = members.iter().filter_map(|it| it.new.as_ref()).collect();
     let lineage = Lineage::without_volumes(points, LineageSources::default());
-    warnings.extend(lineage.late_undo_notice(etcd_cluster, points, &restored));
+    warnings.extend(lineage.undo_alarm_warning(etcd_cluster, points, &restored));
 
     // A member with no old volume to reinstate may still have a volume: if the restore stopped
     // after creating the new volumes, it never retired the old ones.

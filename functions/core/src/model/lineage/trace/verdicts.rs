@@ -239,19 +239,17 @@ impl<'a> Tracer<'a> {
         let Origin::Fork { parent, .. } = self.lineage.lines[line].origin else {
             return false;
         };
-        let mut known = Vec::new();
-        let mut last_revision = None;
-        for point in self.lineage.points.values() {
-            known.extend(point.position.as_deref());
-            if let Some(position) = point.position.as_ref().filter(|_| point.line <= parent) {
-                last_revision = position.revision;
-            }
+        if self.lineage.lines[parent].copy.is_some() {
+            return false;
         }
-        self.lineage.lines[parent].copy.is_none()
-            && position.revision < last_revision
-            && known
-                .iter()
-                .all(|known| position.is_in_other_cluster(known))
+        let verified = self.lineage.points.values();
+        let mut verified = verified.filter_map(|it| Some((it.line, it.position.as_deref()?)));
+        // Lines are numbered in the order in which they were added, so this keeps `parent` and all
+        // its ancestors. It skips the lines added since, whose writes the restored data never had.
+        let last_before = verified.clone().rfind(|(line, _)| *line <= parent);
+        let last_revision = last_before.and_then(|(_, known)| known.revision);
+        position.revision < last_revision
+            && verified.all(|(_, known)| position.is_in_other_cluster(known))
     }
 
     /// Returns the earlier line whose data has come back, as when it is moved out of the trashcan.
