@@ -97,7 +97,7 @@ impl CommandLine {
                     // The other flags already name the verified point.
                     let mut options = (**plan).clone();
                     let verified = event.etcd_cluster.as_deref().unwrap_or_default();
-                    if !restore::ResolvedRequest::is_whole(plan, verified) {
+                    if !restore::ResolvedRequest::is_standalone_plan(plan, verified) {
                         (options.mode, options.cluster, options.etcd_cluster) = (None, None, None);
                         options
                             .recovery_point

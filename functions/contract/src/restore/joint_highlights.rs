@@ -17,7 +17,8 @@ impl RestoreResult {
         {
             return join_sentences(self.parts().filter_map(|part| part.diagnosis.clone()));
         }
-        let details = self.of_each_part(|part| part.highlights.details(self.describe_newer(part)));
+        let details =
+            self.of_each_part(|part| part.highlights.details(self.describe_newer_data(part)));
         let sentences = self.describe_states().into_iter().chain(details);
         join_sentences(sentences.chain(self.describe_dry_run()))
     }
@@ -46,26 +47,30 @@ impl RestoreResult {
         join_sentences(sentences)
     }
 
-    /// Names the newest data that a part skips. All parts that skip the same time get the same
-    /// sentence, with the reason of each.
+    /// Names the newest data that a part skips, and says why. Parts that skip the same data get the
+    /// same sentence, so that it is shown once. If their reasons differ, it has the reason of each.
     #[must_use]
-    pub fn describe_newer(&self, part: &Self) -> Option<String> {
+    pub fn describe_newer_data(&self, part: &Self) -> Option<String> {
         let own = part.highlights.newer.as_ref()?;
-        let all = self
-            .parts()
-            .filter(|it| self.advises_against(it) == self.advises_against(part))
-            .filter_map(|it| Some((&it.etcd_cluster, it.highlights.newer.as_ref()?)));
-        let same_time: Vec<_> = all.filter(|(_, newer)| newer.name == own.name).collect();
+        let mut drawbacks = Vec::new();
+        let mut has_other_drawback = false;
+        for other in self.parts() {
+            let Some(newer) = &other.highlights.newer else {
+                continue;
+            };
+            let has_same_advice = self.advises_against(other) == self.advises_against(part);
+            if newer.name != own.name || !has_same_advice {
+                continue;
+            }
+            has_other_drawback |= newer.drawback != own.drawback;
+            if let Some(drawback) = &newer.drawback {
+                let name = etcd_clusters([&other.etcd_cluster]);
+                drawbacks.push(format!("for {name} {drawback}"));
+            }
+        }
         let mut shared = own.clone();
-        if same_time.iter().any(|(_, newer)| *newer != own) {
-            let drawbacks = same_time.iter().filter_map(|(name, newer)| {
-                Some(format!(
-                    "for {} {}",
-                    etcd_clusters([name]),
-                    newer.drawback.as_ref()?
-                ))
-            });
-            shared.drawback = Some(drawbacks.collect::<Vec<_>>().join(", and "));
+        if has_other_drawback {
+            shared.drawback = Some(drawbacks.join(", and "));
         }
         Some(format!("{}.", shared.describe()))
     }

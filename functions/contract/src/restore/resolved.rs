@@ -53,11 +53,11 @@ impl ResolvedRequest {
     }
 
     /// Resolves the `plan` field of a `verify` event with the point that was verified, unless it
-    /// names another. A [whole](Self::is_whole) plan stays as it is.
+    /// names another. A [standalone](Self::is_standalone_plan) plan stays as it is.
     #[must_use]
     pub fn from_verification(plan: Option<&Event>, result: &VerifyResult) -> Self {
         let mut event = plan.cloned().unwrap_or_default();
-        if Self::is_whole(&event, &result.etcd_cluster) {
+        if Self::is_standalone_plan(&event, &result.etcd_cluster) {
             event.cluster.get_or_insert_with(|| result.cluster.clone());
             return Self::new(event, &result.cluster, &result.etcd_cluster, None);
         }
@@ -77,12 +77,17 @@ impl ResolvedRequest {
     /// Returns whether the `plan` field of a `verify` event is more than options for the verified
     /// point: it covers another etcd cluster, or is a complete event that leaves the point open.
     #[must_use]
-    pub fn is_whole(plan: &Event, verified: &str) -> bool {
-        let is_open =
-            plan.recovery_point.is_none() && plan.snapshot.is_none() && plan.snapshots.is_none();
+    pub fn is_standalone_plan(plan: &Event, verified_etcd_cluster: &str) -> bool {
+        if plan.parts().len() > 1 {
+            return true;
+        }
+        let Some(etcd_cluster) = plan.etcd_cluster.as_deref() else {
+            return false;
+        };
         let is_complete = plan.mode.is_some() && plan.cluster.is_some();
-        let name = plan.etcd_cluster.as_deref().filter(|_| is_complete);
-        plan.parts().len() > 1 || name.is_some_and(|name| is_open || name != verified)
+        let leaves_point_open =
+            plan.recovery_point.is_none() && plan.snapshot.is_none() && plan.snapshots.is_none();
+        is_complete && (leaves_point_open || etcd_cluster != verified_etcd_cluster)
     }
 
     /// Returns the event that plans the same restore again, whatever has been backed up since.

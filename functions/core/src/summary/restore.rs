@@ -168,7 +168,7 @@ fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
     let mut sentences = Vec::new();
     // A suggestion of other data says why.
     if !result.advises_against(part) && !result.suggestion.iter().any(Text::is_question) {
-        sentences.extend(result.describe_newer(part));
+        sentences.extend(result.describe_newer_data(part));
         sentences.extend(part.highlights.skipped.clone());
     }
     let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
