@@ -25,7 +25,7 @@ pub struct Highlights {
     pub other_history: Option<String>,
     /// The members whose volumes in another etcd cluster stay in another zone.
     pub split_zones: Option<String>,
-    /// The evidence that the state does not take into account.
+    /// Lists the signs of failure that the plan has not checked, and that `state` may thus miss.
     pub not_checked: Option<String>,
     /// Whether EC2 has confirmed in a dry run that no policy denies the restore.
     pub is_permitted: bool,

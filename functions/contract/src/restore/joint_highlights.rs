@@ -95,8 +95,8 @@ impl RestoreResult {
         states.all(|state| state == Some(EtcdState::NoFailedMember))
     }
 
-    /// Returns each distinct sentence once. Those that do not hold for all parts come last, after the
-    /// names of their own.
+    /// Returns each distinct sentence once. Those that do not hold for all parts come last, after
+    /// the names of their own.
     pub fn of_each_part(&self, sentences_of: impl Fn(&Self) -> Vec<String>) -> Vec<String> {
         let all: Vec<Vec<String>> = self.parts().map(sentences_of).collect();
         let mut seen = BTreeSet::new();

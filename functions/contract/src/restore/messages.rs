@@ -54,9 +54,9 @@ pub enum PlanState {
     NotRecommended,
     /// The operator must decide or fix something.
     Refused,
-    /// A suggested verification comes first.
+    /// The operator must first verify a recovery point, with the suggested `verify` event.
     NeedsVerification,
-    /// A suggested plan event comes first.
+    /// The operator must plan again with the suggested event, and apply that plan instead.
     NeedsEvent,
     /// EC2 would deny the apply.
     Denied,

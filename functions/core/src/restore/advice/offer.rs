@@ -240,8 +240,9 @@ impl Offer {
         }
     }
 
-    /// Returns whether verdicts show that the current volumes hold another etcd than this offer's
-    /// data, so that nothing could still speak against `replace`.
+    /// Returns whether the offer can include `replace` without asking. Verdicts must show that a
+    /// new etcd has recently replaced the data on the current volumes. The offered data must be
+    /// from this region and need no verification, whose result could change the advice.
     pub(super) fn follows_proven_wipe(&self, evidence: &EtcdClusterEvidence<'_>) -> bool {
         self.verify.is_none()
             && self.event.source_region.is_none()

@@ -130,7 +130,10 @@ impl JointEvents {
         }
     }
 
-    /// Returns the joint event with `plan` in place of one part, if it is a plan of that part.
+    /// Turns `plan`, which is suggested for the part at `index`, into an event for the whole joint
+    /// restore. Each etcd cluster in `plan` gets its event from there, and the others keep theirs.
+    ///
+    /// Returns `None` unless `plan` begins with a plan for that part, with the same `cut_over`.
     fn in_place_of(&self, index: usize, plan: &Event) -> Option<Event> {
         let mut suggested = plan.parts().into_iter();
         let own = suggested.next()?;
