@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::advice::{Step, Steps, Text, join};
 use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::restore::Event;
