@@ -182,17 +182,14 @@ async fn snapshots_that_follow_a_backup_at_once_wait_out_the_interval() {
         });
         calls.len()
     };
+    // Backups in the same second share a recovery point.
+    clock::sleep(Duration::from_secs(2)).await;
     shell.run_json("backup").await;
     clock::sleep(Duration::from_secs(2)).await;
     account.clear_calls().await;
 
     shell.run_json("backup").await;
-    assert_eq!(
-        attempts().await,
-        2,
-        "{:#?}",
-        account.calls("CreateSnapshot").await
-    );
+    assert_eq!(attempts().await, 2);
 
     plane.destroy_volumes("main", &["a", "b"]).await;
     let result = assert_recover_succeeds(&shell, "", "recovered").await;

@@ -47,6 +47,7 @@ OTHERS = set(
 SHELL = r"""
 PATH=/nowhere CALLS=$PWD/calls
 .() { :; }
+kill() { :; }
 command_not_found_handle() {
     if [ "$1" = cat ]; then shift; /bin/cat "$@"; else printf '%s\0' "$@" > "$CALLS/$BASHPID"; fi
 }

@@ -18,7 +18,7 @@ OF_OTHERS = set(
     backupStore configBase discoveryStore etcdClusters[].image unstarted
     aws:PrincipalOrgID cloudLabels cluster-admin defrag encryptionconfig gh lambda:GetFunctionConfiguration lambda:InvokeFunction lambda:ListFunctions
     ec2:RunInstances lambda:PutFunctionEventInvokeConfig
-    k8s.example.com/backups/etcd/ parameter_overrides update-stack-set /opt/kops/bin /var/log/etcd.log /var/log/etcd-events.log
+    k8s.example.com/backups/etcd/ parameter_overrides update-stack-set /opt/kops/bin /root/main.db /var/etcd/data data-events
     """.split()
 )
 

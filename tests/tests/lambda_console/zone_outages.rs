@@ -68,6 +68,19 @@ async fn plane_without_zone_a(account: &LocalAccount) -> ControlPlane<'_> {
 }
 
 #[tokio::test]
+async fn empty_event_reports_that_most_zones_are_down() {
+    let account = LocalAws::account();
+    let plane = plane_without_zone_a(&account).await;
+    plane.set_zone_down("b", true).await;
+    let console = LambdaConsole::start(&account).await;
+
+    let status = console.plan.invoke(json!({})).await.unwrap();
+
+    assert_eq!(status["etcd_clusters"][0]["need"], "outage");
+    assert_eq!(status["plan"], Value::Null);
+}
+
+#[tokio::test]
 async fn rollback_leaves_out_the_zone_that_is_down() {
     for starts_with_recover in [false, true] {
         let account = LocalAws::account();

@@ -28,8 +28,6 @@ use crate::model::restores::undone::{
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
-const SKIP_DONE_STEPS: &str = "Skip any of the following steps that you have done since";
-
 /// Returns the steps to add to the report's. There are none while the etcd cluster needs anything
 /// but its nodes, a member or its first backup, or if a recovery has made the volumes.
 pub(super) fn closing_steps(
@@ -44,15 +42,17 @@ pub(super) fn closing_steps(
     let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
     let mut restored = recently_restored(&diagnosis.health.member_list, now);
     restored.retain(|(_, volume)| !state.is_from_recovery(&volume.id));
-    let is_blocked =
-        report.lost.is_some() || diagnosis.wait.is_some() || !(is_stopped || is_running);
+    let is_blocked = report.lost.is_some()
+        || report.has_fresh_wipe
+        || diagnosis.wait.is_some()
+        || !(is_stopped || is_running);
     let mut undone = recently_undone(diagnosis.health, now);
     undone.retain(|member| !state.is_from_recovery(&member.withdrawn.id));
-    if let Some(undone_at) = undone.iter().map(|member| member.undone_at).max() {
+    if !undone.is_empty() {
         if is_blocked {
             return Vec::new();
         }
-        return undo_steps(undone_at, report, diagnosis, siblings, now);
+        return undo_steps(report, diagnosis, siblings, now);
     }
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
         return Vec::new();
@@ -92,12 +92,7 @@ pub(super) fn closing_steps(
         .iter()
         .map(|it| StartedMembers::with_volumes(it, backups))
         .collect();
-    steps.push(Step::new(text![
-        "The volumes were restored at ",
-        format_utc(created),
-        ". {SKIP_DONE_STEPS}. ",
-        check_etcd(etcdctl, &started)
-    ]));
+    steps.push(Step::new(check_etcd(etcdctl, &started)));
     if restored.len() >= quorum(report.member_count) {
         steps.push(replace_nodes_step(
             &id.cluster,
@@ -112,7 +107,6 @@ pub(super) fn closing_steps(
 }
 
 fn undo_steps(
-    undone_at: Timestamp,
     report: &HealthReport,
     diagnosis: &EtcdClusterDiagnosis<'_>,
     siblings: &[&EtcdClusterDiagnosis<'_>],
@@ -139,14 +133,7 @@ fn undo_steps(
     let revert_imports =
         revert_imports_step(members.iter().map(|it| (&it.member_ref, Some(&it.old.id))));
     let cluster = &report.etcd_cluster.cluster;
-    let mut steps = steps_after_start(cluster, report.etcdctl, &started, revert_imports);
-    steps[0].what = text![
-        "A restore was undone at ",
-        format_utc(undone_at),
-        ". {SKIP_DONE_STEPS}. ",
-        &steps[0].what
-    ];
-    steps.into()
+    steps_after_start(cluster, report.etcdctl, &started, revert_imports).into()
 }
 
 /// The closing steps start and replace the shared nodes, and let kops create volumes.
@@ -188,11 +175,35 @@ pub(super) fn partial_undo_step(
     Some(step)
 }
 
-/// Returns the steps that come before any node starts on the restored or the old volumes.
-pub(super) fn steps_before_start(
-    report: &HealthReport,
+/// Begins the report's steps with what has happened, and with what comes before any node starts.
+pub(super) fn introduce_steps(
+    report: &mut HealthReport,
     diagnosis: &EtcdClusterDiagnosis<'_>,
-) -> Vec<Step> {
+    now: Timestamp,
+) {
+    let before_start = steps_before_start(report, diagnosis);
+    report.steps.splice(0..0, before_start);
+
+    let undone = recently_undone(diagnosis.health, now);
+    let restored = recently_restored(&diagnosis.health.member_list, now);
+    let undone_at = undone.iter().map(|member| member.undone_at).max();
+    let restored_at = restored.iter().map(|(_, volume)| volume.created).max();
+    let event = match (undone_at, restored_at) {
+        (Some(time), _) => text!["A restore was undone at ", format_utc(time)],
+        (None, Some(time)) => text!["The volumes were restored at ", format_utc(time)],
+        (None, None) => return,
+    };
+    if let Some(first) = report.steps.first_mut() {
+        first.what = text![
+            event,
+            ". Skip any of the following steps that you have done since. ",
+            &first.what
+        ];
+    }
+}
+
+/// Returns the steps that come before any node starts on the restored or the old volumes.
+fn steps_before_start(report: &HealthReport, diagnosis: &EtcdClusterDiagnosis<'_>) -> Vec<Step> {
     let health = diagnosis.health;
     if health.detached().is_empty() && !diagnosis.nodes.has_detached_restored_volume() {
         return Vec::new();

@@ -9,7 +9,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::merge_warnings;
 use jiff::{SignedDuration, Timestamp};
 
-use super::after_restore::{closing_steps, lacks_members, partial_undo_step, steps_before_start};
+use super::after_restore::{closing_steps, introduce_steps, lacks_members, partial_undo_step};
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
@@ -159,9 +159,7 @@ impl<'a> HealthAssessor<'a> {
             let is_held =
                 report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
             if report.has_closing_steps && !is_held {
-                report
-                    .steps
-                    .splice(0..0, steps_before_start(&report, diagnosis));
+                introduce_steps(&mut report, diagnosis, self.now);
             }
             if let Some((wiped, _)) = wiped {
                 hold_nodes(&mut report, diagnosis, &wiped.etcd_cluster);

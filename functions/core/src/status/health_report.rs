@@ -116,7 +116,7 @@ impl HealthReport {
         }
     }
 
-    /// Returns whether the first step is about replaced data, and offers its restore.
+    /// Returns whether the first step is about replaced data, and has the event for its restore.
     pub(crate) fn explains_replaced_data(&self) -> bool {
         let details = self.steps.first().map(|step| &step.details);
         let mut explanations = self

@@ -126,11 +126,12 @@ pub(super) fn next_steps(
             warning
         ])];
     }
-    let decide = offer.plan_step(
+    let decide = Step::new(
         "etcd's data was replaced more than a day ago. The other steps keep the new data. Skip \
          them if you want the earlier data",
     );
-    steps.insert(0, decide.with_details(text!["Details: ", warning]));
+    let details = text!["Details: ", warning, ". ", offer.plan_advice()];
+    steps.insert(0, decide.with_details(details));
     steps
 }
 

@@ -60,8 +60,11 @@ impl RestoreOffer {
 
     /// Returns the step that says this, and then offers the plan.
     pub(super) fn plan_step(&self, advice: &str) -> Step {
-        let plan = text!["To plan a restore, ", Remedy::send(self.plan.clone())];
-        Step::new(Text::from_steps([advice.into(), plan]))
+        Step::new(Text::from_steps([advice.into(), self.plan_advice()]))
+    }
+
+    pub(super) fn plan_advice(&self) -> Text {
+        text!["To plan a restore, ", Remedy::send(self.plan.clone())]
     }
 
     pub(super) fn step(&self, health: &HealthReport) -> Step {

@@ -273,11 +273,21 @@ pub(crate) async fn for_list(
                 .push(Warning::new(WarningType::AnswerIncomplete, message));
         }
     }
-    if observed.has_detached_member() {
-        match Box::pin(list_groups(auto_scaling)).await {
-            Ok(groups) => observed.groups = groups,
-            Err(error) => observed.parse_warnings.push(groups_warning(&error)),
+    let groups = async {
+        if observed.has_detached_member() {
+            Box::pin(list_groups(auto_scaling)).await
+        } else {
+            Ok(Vec::new())
         }
+    };
+    let (groups, checks) = tokio::join!(groups, Box::pin(ec2.status_checks(&observed.volumes, [])));
+    (observed.status_checks, observed.inactive_nodes) = checks;
+    observed
+        .parse_warnings
+        .extend(observed.status_checks.warning());
+    match groups {
+        Ok(groups) => observed.groups = groups,
+        Err(error) => observed.parse_warnings.push(groups_warning(&error)),
     }
     Ok(ListObservation {
         observed,

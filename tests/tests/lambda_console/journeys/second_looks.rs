@@ -107,7 +107,8 @@ async fn plan_of_only_a_cluster_leads_to_all_lost_volumes() {
 #[tokio::test]
 async fn healthy_cluster_is_rolled_back_to_an_earlier_time() {
     let account = LocalAws::account();
-    let mut journey = backed_up_node(&account).await;
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
     let earlier = account.snapshots().await.remove(0).tags;
     journey.scheduled_backup().await;
 

@@ -1,6 +1,7 @@
 //! Selects the operator's steps that a response shows for one or several etcd clusters.
 
 use etcd_backup_contract::advice::{Step, Steps, Text};
+use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::restore::is_denied;
 use etcd_backup_contract::text;
 
@@ -19,6 +20,13 @@ pub(super) fn steps_for_plan(plans: &[&RestorePlan]) -> Steps {
         if !repair.ends_with(&plan.advice.repair_steps) {
             repair.extend_from_slice(&plan.advice.repair_steps);
         }
+    }
+    // The repair says not to restore, while the suggestion says how to restore without the zone.
+    let mut refusals = plans.iter().flat_map(|plan| &plan.refusals);
+    if refusals.any(|it| it.kind == RefusalKind::ZoneImpaired)
+        && plans.iter().all(|plan| !plan.advice.is_discouraged)
+    {
+        return Steps::default();
     }
     if !plans.iter().all(|plan| plan.can_apply_once_detached()) {
         return repair.iter().map(Step::new).collect();

@@ -7,6 +7,7 @@ use etcd_backup_contract::advice::{Part, Remedy, Request, Step, Text};
 use etcd_backup_contract::links;
 use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::summary::single_suggested_recovery;
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::ClusterLifecycle;
@@ -121,6 +122,13 @@ impl ClusterLifecycle {
         self.check_offer_is_planned(&next_steps[0].what)?;
         if !advice.parts().any(is_command) {
             advice = Text::from_steps(next_steps.iter().map(Step::full_text));
+        }
+        // The details say what to do instead of the restore, if the data was replaced on purpose.
+        let is_choice = |step: &&Step| {
+            step.details.contains("accept_data") && step.what.requests().next().is_some()
+        };
+        if let Some(step) = next_steps.iter().find(is_choice) {
+            advice = text![&step.details, ". ", &step.what.steps().pop().unwrap()];
         }
         let Some(remedy) = self.execute_steps(etcd_cluster, &advice)? else {
             return Ok(());
