@@ -176,9 +176,11 @@ impl Transcript {
             .iter()
             .filter(|_| line.starts_with("etcd-backup") && !line.contains("objects get"))
         {
-            // A table, a single long word, and the first line of clap's errors are not wrapped.
+            // A table, a single long word or code span, and the first line of clap's errors are not
+            // wrapped.
+            let outside_code: String = text.trim().split('`').step_by(2).collect();
             let is_unwrappable = text.trim().contains("  ")
-                || !text.trim().contains(' ')
+                || !outside_code.contains(' ')
                 || text.starts_with("error: ");
             assert!(
                 text.chars().count() <= 80 || is_unwrappable,

@@ -189,12 +189,13 @@ impl<'a> ParagraphBuilder<'a> {
     }
 }
 
-/// Uses non-breaking spaces inside short code spans, so that they are not wrapped.
+/// Uses non-breaking spaces inside code spans, so that they can be copied from one line.
 fn protect_code_spans(text: &str) -> String {
+    let backticks = text.matches('`').count();
     let mut segments = Vec::new();
     for (index, segment) in text.split('`').enumerate() {
-        let is_code = index % 2 == 1;
-        if is_code && segment.len() < WIDTH / 2 {
+        let is_code = index % 2 == 1 && index < backticks;
+        if is_code {
             segments.push(segment.replace(' ', NBSP));
         } else {
             segments.push(segment.to_owned());
