@@ -1,6 +1,6 @@
 //! Tests for version 0.1 events, which have fewer fields than current ones.
 
-use serde_json::{Map, Value};
+use serde_json::{Value, json};
 
 use super::*;
 use crate::model::event_input::normalize;
@@ -76,15 +76,15 @@ fn legacy_apply_resumes_but_never_starts_restore() {
 }
 
 #[test]
-fn allow_skew_is_still_accepted() {
-    let event = r#"{"cluster": "k8s.example.com", "etcd_cluster": "main", "allow_skew": true}"#;
-    let mut event: Map<String, Value> = serde_json::from_str(event).expect("an object");
-    normalize(&mut event, Event::FIELDS, None).expect("known fields");
-    let event = serde_json::from_value(event.into()).expect("an event");
-    assert!(matches!(
-        RestoreOperation::from_event(event, &ClusterSet::All, id()),
-        Ok(RestoreOperation::Plan(_))
-    ));
+fn allow_skew_is_dropped_from_a_saved_apply_event() {
+    let planned = try_plan(&replace_request(), old_volumes(), snapshots());
+    let apply = planned.expect("a plan").apply;
+    let Value::Object(mut saved) = json!(apply) else {
+        panic!("an event should be an object");
+    };
+    saved.insert("allow_skew".to_owned(), true.into());
+    normalize(&mut saved, Event::FIELDS, None).expect("known fields");
+    assert_eq!(json!(saved), json!(apply));
 }
 
 /// No etcd starts from inspection volumes, so the start order does not matter.
