@@ -79,7 +79,8 @@ Parameters:
     Default: "*"
     Description: >-
       The kops clusters to back up: full names separated by commas, or * for all in this region. Names also restrict the
-      functions' IAM roles, whose size limit allows about 25.
+      functions' IAM roles, whose size limit allows about 25. If you leave a cluster out, the stack neither prunes nor
+      restores its snapshots.
     AllowedPattern: '^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)$'
     ConstraintDescription: must be * or cluster names such as k8s.example.com, separated by commas
   Slot:
@@ -101,9 +102,9 @@ Parameters:
     Type: String
     Default: keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12
     Description: >-
-      Which recovery points to keep, as in "restic forget". Your value replaces the whole policy. You can also use
-      keep-yearly and keep-within (such as keep-within=7d or 1y2m3d4h, where m means months). Days, weeks and months are
-      in UTC.
+      Which recovery points to keep, as in "restic forget", but with commas and no spaces. Your value replaces the whole
+      policy. You can also use keep-yearly and keep-within (such as keep-within=7d or 1y2m3d4h, where m means months).
+      Days, weeks and months are in UTC.
     AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   Prune:
@@ -171,8 +172,8 @@ Parameters:
     Type: String
     Default: keep-last=4,keep-daily=7,keep-weekly=4
     Description: >-
-      Which copies to keep, in the format of Retention. Your value replaces the whole default. Deleting an original does
-      not delete its copy.
+      Which copies to keep, in the format of Retention: commas and no spaces. Your value replaces the whole default.
+      Deleting an original does not delete its copy.
     AllowedPattern: '^\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*(,\s*(keep-(last|hourly|daily|weekly|monthly|yearly)=[0-9]{1,9}|keep-within=([0-9]{1,4}[ymdh]){1,4})\s*)*$'
     ConstraintDescription: must be rules such as keep-last=3,keep-daily=7,keep-within=1y2m3d4h, separated by commas
   CopyKmsKeyArn:

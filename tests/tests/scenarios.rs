@@ -9,6 +9,7 @@
 
 mod attacks;
 mod backup;
+mod cleanup;
 mod cli;
 mod console;
 mod copy;

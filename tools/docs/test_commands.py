@@ -37,8 +37,8 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server mount
-    nsenter openssl pgrep pip ps python3 resize2fs rustup sha256sum sleep snapshot_ids tail tar terraform xxd
+    awk basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server
+    mount nsenter openssl pgrep pip ps python3 resize2fs rustup sha256sum sleep snapshot_ids sort tail tar tee terraform xxd
     """.split()
 )
 

@@ -86,6 +86,32 @@ fn readme_shows_documented_snapshot_event() {
     assert!(code_spans.any(|span| span.parse::<Value>().is_ok_and(|shown| shown == event)));
 }
 
+#[tokio::test]
+async fn documented_rollback_restores_the_point_before_its_time() {
+    let account = LocalAws::account();
+    let LambdaConsole { plan, restore, .. } = &LambdaConsole::start(&account).await;
+    let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let mut wanted = Vec::new();
+    for etcd in ["main", "events"] {
+        let before = cluster.verified_point(etcd, "2026-11-23T18:00:00Z").await;
+        wanted.extend(before.into_values());
+        cluster.verified_point(etcd, "2026-11-23T20:00:00Z").await;
+    }
+    let event = DocSection::from_title("Roll back to a time").event();
+    assert!(json_blocks(include_str!("../../../README.md")).contains(&event));
+
+    let planned = plan.invoke(event).await.unwrap();
+    restore.invoke(planned["apply"].clone()).await.unwrap();
+
+    let mut restored = Vec::new();
+    for id in member_volume_ids(&account, &cluster).await {
+        restored.extend(account.volume(&id).await.unwrap().snapshot);
+    }
+    restored.sort();
+    wanted.sort();
+    assert_eq!(restored, wanted);
+}
+
 /// Returns the snapshot of `main`'s member a.
 async fn lose_all_volumes(account: &LocalAccount, cluster: &KopsCluster<'_>) -> String {
     let slot = hours_ago(1);
