@@ -296,7 +296,7 @@ fn ownership_cycles_are_finished() {
 }
 
 #[test]
-fn warns_about_volume_with_delete_policy() {
+fn claim_fails_while_its_volume_has_the_delete_policy() {
     let spec = json!({"persistentVolumeReclaimPolicy": "Delete", "claimRef": {"namespace": "a", "name": "data"}});
     let surviving = [
         empty_object("Namespace a"),
@@ -310,14 +310,11 @@ fn warns_about_volume_with_delete_policy() {
         )],
     ]
     .concat();
-    let warnings = FakeCluster::with_objects(&surviving)
+    let report = FakeCluster::with_objects(&surviving)
         .plan(&snapshot, &select_test_namespace())
-        .report()
-        .warnings;
-    assert!(
-        warnings[0].contains("to Retain") && warnings[0].ends_with("a/data (volume disk)"),
-        "{warnings:?}"
-    );
+        .report();
+    assert_eq!((report.created.len(), report.failed.len()), (0, 1));
+    assert_eq!(report.volumes_at_risk, ["disk"]);
 }
 
 #[test]

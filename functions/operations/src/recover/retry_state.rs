@@ -21,6 +21,7 @@ pub(super) struct RetryState {
     pub(super) temp_snapshots: Vec<SnapshotId>,
     /// The number of failed attempts at each volume's next optional snapshot.
     pub(super) failed_snapshots: BTreeMap<VolumeId, u32>,
+    #[serde(skip_serializing_if = "SnapshotPauses::is_empty")]
     pub(super) snapshot_pauses: SnapshotPauses,
     /// The number of failed attempts to delete each temporary snapshot.
     pub(super) failed_deletions: BTreeMap<SnapshotId, u32>,

@@ -25,6 +25,10 @@ struct Pause {
 }
 
 impl SnapshotPauses {
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     pub(super) fn record_refusal(&mut self, volume: &VolumeId, now: Timestamp) {
         let first_refusal = self.0.get(volume).map_or(now, |pause| pause.first_refusal);
         let until = now + SNAPSHOT_INTERVAL;
