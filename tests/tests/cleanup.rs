@@ -59,8 +59,8 @@ async fn inspect(account: &LocalAccount, cluster: &str, member: &str) -> String 
     restore(account, cluster, event).await.remove(0)
 }
 
-async fn tag(account: &LocalAccount, resource: &str, key: &str) {
-    let tags = [(key.to_owned(), "true".to_owned())].into();
+async fn tag(account: &LocalAccount, resource: &str, key: &str, value: &str) {
+    let tags = [(key.to_owned(), value.to_owned())].into();
     account.tag(resource, &tags).await;
 }
 
@@ -76,19 +76,22 @@ async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() 
 
     let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     let point = cluster.past_point("main", POINT).with_staged_start().await;
+    tag(&account, &point["a"], "etcd-backup/keep", "false").await;
     let mut leftovers: BTreeSet<String> = point.into_values().collect();
     leftovers.insert(inspect(&account, CLUSTER, "a").await);
 
     // One snapshot's tag pins its whole recovery point.
     let pinned = cluster.past_point("main", "2026-11-23T17:00:00Z").await;
-    tag(&account, &pinned["b"], "Etcd-Backup/Keep").await;
+    tag(&account, &pinned["b"], "Etcd-Backup/Keep", "true").await;
     let foreign = account.ec2().create_snapshot();
     let foreign = foreign.volume_id(cluster.volume("main", "a"));
-    foreign.send().await.unwrap();
+    let foreign = foreign.send().await.unwrap().snapshot_id.unwrap();
+    // Another tool's copy of a backup has our tags, but not our description.
+    tag(&account, &foreign, "etcd-backup/cluster", CLUSTER).await;
     let attached = inspect(&account, CLUSTER, "b").await;
     account.attach_backdated(&[&attached], 90).await;
     let adopted = inspect(&account, CLUSTER, "c").await;
-    tag(&account, &adopted, "KubernetesCluster").await;
+    tag(&account, &adopted, "KubernetesCluster", CLUSTER).await;
 
     restore(&account, CLUSTER, json!({"replace": true})).await;
     for member in ["a", "b", "c"] {
