@@ -6,7 +6,7 @@ import unittest
 import plain
 from lasting import lasting
 
-# Dashboards are global, so the region was added to the name. See docs/upgrade.md.
+# Dashboards are global, so the region was added to the name. See CHANGELOG.md.
 REPLACED = {"0.2": {"Board"}}
 
 

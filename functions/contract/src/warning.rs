@@ -111,7 +111,7 @@ explained! {
     /// New volumes are assumed blank only because they are unverified.
     VolumesUnread = "VolumesUnread" =>
         "If the cluster has worked on them and had its objects, take a backup instead of recovering",
-    /// The requested time is in the future, which selects the latest recovery point.
+    /// A verification or an inspection has a future time, which selects the latest recovery point.
     TimeInFuture = "TimeInFuture" => "Use UTC or include an offset",
     /// Undoing a recovery cannot revert everything, or has a side effect. For example, a new recovery
     /// prevents undoing the previous one.
@@ -144,7 +144,7 @@ explained! {
     /// EC2 would reject a call in this plan.
     ApplyWouldFail = "ApplyWouldFail" =>
         "Fix the cause, such as an IAM policy or quota, and plan again",
-    /// A new volume has a different size, encryption, zone or `Name` tag.
+    /// A new volume's settings, key, zone or `Name` tag differ from the old one's.
     NewVolumeDiffers = "NewVolumeDiffers" =>
         "Update the cluster spec before the next `kops update cluster`",
     /// The membership has changed. The restore retires the volumes of members that are not in the
