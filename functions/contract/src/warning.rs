@@ -144,7 +144,7 @@ explained! {
     /// EC2 would reject a call in this plan.
     ApplyWouldFail = "ApplyWouldFail" =>
         "Fix the cause, such as an IAM policy or quota, and plan again",
-    /// A new volume's settings, key, zone or `Name` tag differ from the old one's.
+    /// A new volume's settings, key, zone or `Name` tag differ from the backup's.
     NewVolumeDiffers = "NewVolumeDiffers" =>
         "Update the cluster spec before the next `kops update cluster`",
     /// The membership has changed. The restore retires the volumes of members that are not in the
