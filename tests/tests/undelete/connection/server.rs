@@ -69,6 +69,7 @@ impl StubApiServer {
             requests: Arc::default(),
         };
         let tls = certified.map(|certified| {
+            #[expect(deprecated, reason = "so is `ring::default_provider`, the alternative")]
             let config = ServerConfig::builder()
                 .with_client_cert_verifier(Arc::new(AcceptAnyClientCert))
                 .with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));

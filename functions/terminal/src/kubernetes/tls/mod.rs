@@ -71,14 +71,16 @@ pub(super) fn client_config(
         .rustls_client_config()
         .map_err(|error| error.to_string())?;
 
+    let algorithms = settings.crypto_provider().signature_verification_algorithms;
     let verifier = match trust {
         ServerTrust::Authorities(pem) => Some(
-            KubectlCertVerifier::from_certificates(certificate::parse_pem(pem))
+            KubectlCertVerifier::from_certificates(certificate::parse_pem(pem), algorithms)
                 .ok_or("the certificate authority has no certificate in PEM format")?,
         ),
         // If the system has no CA certificates, no server is trusted.
         ServerTrust::System => {
-            KubectlCertVerifier::from_certificates(rustls_native_certs::load_native_certs().certs)
+            let certificates = rustls_native_certs::load_native_certs().certs;
+            KubectlCertVerifier::from_certificates(certificates, algorithms)
         }
         ServerTrust::Insecure => None,
     };

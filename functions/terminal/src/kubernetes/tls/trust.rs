@@ -72,7 +72,10 @@ struct TrustedCa {
 
 impl KubectlCertVerifier {
     /// Creates a verifier that trusts these CAs. Returns `None` if none of them can be parsed.
-    pub(super) fn from_certificates(certificates: Vec<CertificateDer<'static>>) -> Option<Self> {
+    pub(super) fn from_certificates(
+        certificates: Vec<CertificateDer<'static>>,
+        algorithms: WebPkiSupportedAlgorithms,
+    ) -> Option<Self> {
         let authorities: Vec<_> = certificates
             .into_iter()
             .filter_map(TrustedCa::from_der)
@@ -82,7 +85,7 @@ impl KubectlCertVerifier {
         }
         Some(Self {
             authorities,
-            algorithms: crypto::ring::default_provider().signature_verification_algorithms,
+            algorithms,
         })
     }
 
