@@ -78,11 +78,15 @@ async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() 
     let point = cluster.past_point("main", POINT).with_staged_start().await;
     tag(&account, &point["a"], "etcd-backup/keep", "false").await;
     let mut leftovers: BTreeSet<String> = point.into_values().collect();
-    leftovers.insert(inspect(&account, CLUSTER, "a").await);
+    let inspected = inspect(&account, CLUSTER, "a").await;
+    tag(&account, &inspected, "KubernetesClusterOwner", "ops").await;
+    leftovers.insert(inspected);
 
-    // One snapshot's tag pins its whole recovery point.
+    // One snapshot's pin or lock protects its whole recovery point.
     let pinned = cluster.past_point("main", "2026-11-23T17:00:00Z").await;
     tag(&account, &pinned["b"], "Etcd-Backup/Keep", "true").await;
+    let locked = cluster.past_point("main", "2026-11-23T16:00:00Z").await;
+    account.lock_snapshot(&locked["c"]).await;
     let foreign = account.ec2().create_snapshot();
     let foreign = foreign.volume_id(cluster.volume("main", "a"));
     let foreign = foreign.send().await.unwrap().snapshot_id.unwrap();
