@@ -49,6 +49,7 @@ async fn restore(account: &LocalAccount, cluster: &str, mut event: Value) -> Vec
         .start()
         .await;
     let planned = plan.invoke(event).await.unwrap();
+    assert!(planned["apply"].is_object(), "{planned:#}");
     restore.invoke(planned["apply"].clone()).await.unwrap();
     let after = resource_ids(account).await;
     after.difference(&before).cloned().collect()
@@ -95,9 +96,9 @@ async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() 
     let attached = inspect(&account, CLUSTER, "b").await;
     account.attach_backdated(&[&attached], 90).await;
     let adopted = inspect(&account, CLUSTER, "c").await;
-    tag(&account, &adopted, "KubernetesCluster", CLUSTER).await;
 
     restore(&account, CLUSTER, json!({"replace": true})).await;
+    tag(&account, &adopted, "KubernetesCluster", CLUSTER).await;
     for member in ["a", "b", "c"] {
         leftovers.insert(cluster.volume("main", member).to_owned());
     }
