@@ -11,16 +11,60 @@ const CLUSTER: &str = "k8s.example.com";
 const NEIGHBORS: [&str; 2] = ["eu.k8s.example.com", "k8s.example.com.au"];
 const POINT: &str = "2026-11-23T18:00:00Z";
 
-/// Returns the commands that list, and those that delete.
-fn documented_commands() -> (&'static str, &'static str) {
-    let (_, section) = include_str!("../../docs/deploy.md")
-        .split_once("### Delete a cluster's snapshots")
-        .unwrap();
-    let mut blocks = section
-        .split("```sh\n")
-        .skip(1)
-        .map(|rest| rest.split("```").next().unwrap());
-    (blocks.next().unwrap(), blocks.next().unwrap())
+const DEPLOY_PAGE: &str = include_str!("../../docs/deploy.md");
+
+/// The two command blocks of a section.
+struct Cleanup {
+    list: String,
+    delete: String,
+}
+
+impl Cleanup {
+    /// Reads the section that `anchor` links to.
+    fn at(anchor: &str) -> Self {
+        let is_linked = |section: &&str| {
+            let heading = section.lines().next().unwrap();
+            heading.to_lowercase().replace(' ', "-") == anchor
+        };
+        let section = DEPLOY_PAGE.split("\n## ").find(is_linked).unwrap();
+        let blocks: Vec<&str> = section
+            .split("```sh\n")
+            .skip(1)
+            .map(|rest| rest.split("```").next().unwrap())
+            .collect();
+        let [list, delete] = blocks[..] else {
+            panic!("{anchor} should have two blocks: {blocks:?}");
+        };
+        Self {
+            list: list.to_owned(),
+            delete: delete.to_owned(),
+        }
+    }
+
+    /// Follows the link in the last step of the restore procedure.
+    fn after_restore() -> Self {
+        let (_, link) = include_str!("../../docs/restore.md")
+            .split_once("[Delete the old volumes](deploy.md#")
+            .unwrap();
+        Self::at(link.split(')').next().unwrap())
+    }
+
+    fn of_backups() -> Self {
+        Self::at("delete-all-backups-of-a-cluster")
+    }
+
+    fn with_typed_name(mut self) -> Self {
+        let typed = format!("DELETE_BACKUPS_OF={CLUSTER}");
+        self.list = self.list.replacen("DELETE_BACKUPS_OF=", &typed, 1);
+        self
+    }
+
+    /// Runs `earlier` and both blocks in one shell, and returns the deleted resources.
+    async fn run_after(&self, account: &LocalAccount, earlier: &str) -> BTreeSet<String> {
+        let before = resource_ids(account).await;
+        run(account, &format!("{earlier}\n{}{}", self.list, self.delete)).await;
+        &before - &resource_ids(account).await
+    }
 }
 
 async fn run(account: &LocalAccount, commands: &str) {
@@ -66,7 +110,7 @@ async fn tag(account: &LocalAccount, resource: &str, key: &str, value: &str) {
 }
 
 #[tokio::test]
-async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() {
+async fn each_cleanup_between_two_stages_deletes_only_what_its_heading_says() {
     let account = LocalAws::account();
     for name in NEIGHBORS {
         let neighbor = KopsCluster::builder(name).create(&account).await;
@@ -78,10 +122,10 @@ async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() 
     let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
     let point = cluster.past_point("main", POINT).with_staged_start().await;
     tag(&account, &point["a"], "etcd-backup/keep", "false").await;
-    let mut leftovers: BTreeSet<String> = point.into_values().collect();
+    let backups: BTreeSet<String> = point.into_values().collect();
     let inspected = inspect(&account, CLUSTER, "a").await;
     tag(&account, &inspected, "KubernetesClusterOwner", "ops").await;
-    leftovers.insert(inspected);
+    let mut old_volumes = BTreeSet::from([inspected]);
 
     // One snapshot's pin or lock protects its whole recovery point.
     let pinned = cluster.past_point("main", "2026-11-23T17:00:00Z").await;
@@ -100,14 +144,48 @@ async fn cleanup_between_two_stages_deletes_only_the_leftovers_of_its_cluster() 
     restore(&account, CLUSTER, json!({"replace": true})).await;
     tag(&account, &adopted, "KubernetesCluster", CLUSTER).await;
     for member in ["a", "b", "c"] {
-        leftovers.insert(cluster.volume("main", member).to_owned());
+        old_volumes.insert(cluster.volume("main", member).to_owned());
     }
-    let before = resource_ids(&account).await;
 
-    let (list, delete) = documented_commands();
-    run(&account, list).await;
-    assert_eq!(resource_ids(&account).await, before);
-    run(&account, &format!("{list}{delete}")).await;
-    let after = resource_ids(&account).await;
-    assert_eq!(&before - &after, leftovers);
+    // Each section runs in a shell in which the other has made its list.
+    let volume_cleanup = Cleanup::after_restore();
+    let backup_cleanup = Cleanup::of_backups().with_typed_name();
+    let deleted = volume_cleanup.run_after(&account, &backup_cleanup.list);
+    assert_eq!(deleted.await, old_volumes);
+    inspect(&account, CLUSTER, "a").await;
+    let deleted = backup_cleanup.run_after(&account, &volume_cleanup.list);
+    assert_eq!(deleted.await, backups);
+}
+
+#[tokio::test]
+async fn backups_stay_without_a_typed_name_or_complete_listings() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let unprotected = cluster.past_point("main", POINT).await;
+    for time in ["2026-11-23T16:00:00Z", "2026-11-23T17:00:00Z"] {
+        let locked = cluster.past_point("main", time).await;
+        account.lock_snapshot(&locked["c"]).await;
+    }
+    let earlier_run = format!(
+        "DELETE_BACKUPS_OF={CLUSTER} CLUSTER={CLUSTER}; echo {} > snapshots.txt",
+        unprotected["a"]
+    );
+    let nothing = BTreeSet::new();
+
+    let as_printed = Cleanup::of_backups();
+    assert_eq!(as_printed.run_after(&account, &earlier_run).await, nothing);
+
+    // The AWS CLI has no paginator for `DescribeLockedSnapshots`, so it returns one page.
+    let cleanup = Cleanup::of_backups().with_typed_name();
+    account.set_page_size(1).await;
+    assert_eq!(cleanup.run_after(&account, &earlier_run).await, nothing);
+
+    // The first page has only a part of a locked point.
+    account.set_page_size(2).await;
+    for (action, pages) in [("DescribeLockedSnapshots", 0), ("DescribeSnapshots", 1)] {
+        let denial = account.fail_next(action).after(pages);
+        denial.with_error("UnauthorizedOperation", 403).await;
+        let deleted = cleanup.run_after(&account, &earlier_run).await;
+        assert_eq!(deleted, nothing, "{action}");
+    }
 }
