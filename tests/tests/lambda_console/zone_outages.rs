@@ -1,5 +1,7 @@
 //! Nobody stops a node for a restore that a zone keeps from finishing.
 
+use std::time::Duration;
+
 use scenarios::LocalAws;
 use scenarios::control_plane::ControlPlane;
 use serde_json::json;
@@ -99,6 +101,45 @@ async fn rollback_leaves_out_the_zone_that_is_down() {
                 restored_zones(&account, etcd).await,
                 ["eu-central-1b", "eu-central-1c"]
             );
+        }
+    }
+}
+
+#[tokio::test]
+async fn rollback_with_one_unread_check_needs_the_override() {
+    for (action, starts_with_recover) in [
+        ("DescribeVolumeStatus", false),
+        ("DescribeInstanceStatus", true),
+    ] {
+        let account = LocalAws::account();
+        let plane = plane_without_zone_a(&account).await;
+        let hang = account.fail_next(action).always();
+        hang.delay_request(Duration::from_mins(1)).await;
+        let function = if starts_with_recover {
+            plane.recover_function()
+        } else {
+            TestFunction::plan().account(&account)
+        };
+        let mut event = json!({"cluster": CLUSTER, "etcd_cluster": "main,events", "replace": true});
+
+        let function = function.start().await;
+        let refused = function.invoke(event.clone()).await.unwrap();
+
+        assert!(summary(&refused).contains(action), "{refused:#}");
+        assert_eq!(refused["apply"], Value::Null);
+        if starts_with_recover {
+            let advice = &refused["refusals"][0]["message"];
+            event = events_with(advice, "allow_impaired_zone").remove(0);
+        } else {
+            event["allow_impaired_zone"] = json!(true);
+        }
+        plane.set_zone_down("a", false).await;
+        plane
+            .fail_status_check(plane.kops.volume("main", "a"), "io-performance")
+            .await;
+        follow(&plane, &account, event).await;
+        for etcd in ["main", "events"] {
+            assert_eq!(restored_zones(&account, etcd).await.len(), 3);
         }
     }
 }

@@ -70,7 +70,8 @@ impl RestoreObservation {
     #[must_use]
     pub fn has_zone_outage(&self, cluster: &Cluster) -> bool {
         let checks = self.status_checks.as_ref();
-        checks.is_some_and(|it| !ZoneOutage::find_all(cluster, &self.volumes, it).is_empty())
+        checks
+            .is_some_and(|it| !ZoneOutage::find_for_rollback(cluster, &self.volumes, it).is_empty())
     }
 }
 

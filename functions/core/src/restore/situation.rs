@@ -115,9 +115,13 @@ impl<'a> Situation<'a> {
             .as_ref()
             .and(self.observed.status_checks.as_ref());
         let cluster = &self.evidence.own.health.etcd_cluster.cluster;
-        checks.map_or_else(Vec::new, |checks| {
-            ZoneOutage::find_all(cluster, &self.observed.volumes, checks)
-        })
+        let Some(checks) = checks else {
+            return Vec::new();
+        };
+        if self.request.replace || self.wanted.limit.is_some() {
+            return ZoneOutage::find_for_rollback(cluster, &self.observed.volumes, checks);
+        }
+        ZoneOutage::find_all(cluster, &self.observed.volumes, checks)
     }
 
     /// Returns the data of the history that the request selects.

@@ -23,6 +23,28 @@ pub struct StatusChecks {
     pub ebs_unreachable: BTreeSet<InstanceId>,
     /// The error message, if some checks could not be read.
     pub read_error: Option<String>,
+    /// The calls that failed.
+    pub failed_calls: BTreeSet<StatusCall>,
+}
+
+/// One of the two calls that report status checks.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StatusCall {
+    /// Reports the volumes' checks.
+    Volumes,
+    /// Reports the instances' checks.
+    Instances,
+}
+
+impl StatusCall {
+    /// Returns the name of the EC2 action.
+    #[must_use]
+    pub const fn action(self) -> &'static str {
+        match self {
+            Self::Volumes => "DescribeVolumeStatus",
+            Self::Instances => "DescribeInstanceStatus",
+        }
+    }
 }
 
 /// Why a volume is impaired.

@@ -13,13 +13,15 @@ use etcd_backup_contract::text;
 use super::discovery::volume_etcd_cluster;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{Cluster, InstanceId, Member};
-use crate::model::ec2::status_checks::{Impairment, StatusChecks};
+use crate::model::ec2::status_checks::{Impairment, StatusCall, StatusChecks, VolumeFault};
 use crate::model::ec2::volume::Volume;
 
 /// A suspected zone outage: both a member's volume and its node's host are impaired.
 pub(crate) struct ZoneOutage<'a> {
     pub volume: &'a Volume,
     pub node: InstanceId,
+    /// The failed call, if EC2 has reported only one of the two impairments.
+    pub failed_call: Option<StatusCall>,
 }
 
 impl<'a> ZoneOutage<'a> {
@@ -29,12 +31,22 @@ impl<'a> ZoneOutage<'a> {
         volumes: &'a [Volume],
         checks: &StatusChecks,
     ) -> Vec<Self> {
+        let mut outages = Self::find_for_rollback(cluster, volumes, checks);
+        outages.retain(|outage| outage.failed_call.is_none());
+        outages
+    }
+
+    /// Also returns the outages that only a failed call may hide. A rollback stops working nodes,
+    /// so it does not take a check that could not be read for one that has passed.
+    pub(crate) fn find_for_rollback(
+        cluster: &Cluster,
+        volumes: &'a [Volume],
+        checks: &StatusChecks,
+    ) -> Vec<Self> {
         let mut outages = Vec::new();
         for volume in volumes {
-            if let Some(Impairment::VolumeAndHost(node)) = checks.member_impairment(volume, volumes)
-                && volume_etcd_cluster(volume).is_some_and(|id| id.cluster == *cluster)
-            {
-                outages.push(Self { volume, node });
+            if volume_etcd_cluster(volume).is_some_and(|id| id.cluster == *cluster) {
+                outages.extend(Self::find(volume, volumes, checks));
             }
         }
         // EC2 lists volumes in no particular order, and a message names the first outage.
@@ -42,16 +54,46 @@ impl<'a> ZoneOutage<'a> {
         outages
     }
 
+    fn find(volume: &'a Volume, volumes: &[Volume], checks: &StatusChecks) -> Option<Self> {
+        let (node, failed_call) = match checks.member_impairment(volume, volumes)? {
+            Impairment::VolumeAndHost(node) => (node, None),
+            Impairment::Volume(VolumeFault::Stalled) => {
+                let node = volume.attached_to.first()?;
+                (node.clone(), Some(StatusCall::Instances))
+            }
+            Impairment::Node(node) if checks.impaired_hosts.contains(&node) => {
+                (node, Some(StatusCall::Volumes))
+            }
+            Impairment::Volume(VolumeFault::IoDisabled) | Impairment::Node(_) => return None,
+        };
+        if failed_call.is_some_and(|call| !checks.failed_calls.contains(&call)) {
+            return None;
+        }
+        Some(Self {
+            volume,
+            node,
+            failed_call,
+        })
+    }
+
     /// Describes the impairment, and what to do if only one host has failed.
     pub(crate) fn message(&self) -> Text {
         let Volume { id, zone, .. } = self.volume;
         let node = &self.node;
-        text![
-            "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. etcd could not \
-             start again until that node has terminated. If only its host has failed, \
-             terminate the node, and try again once it has terminated: ",
-            commands::terminate([node]),
-        ]
+        let Some(call) = self.failed_call else {
+            return text![
+                "{zone} may be down: EC2 reports {id} and the host of {node} as impaired. etcd \
+                 could not start again until that node has terminated. If only its host has \
+                 failed, terminate the node, and try again once it has terminated: ",
+                commands::terminate([node]),
+            ];
+        };
+        let impaired = match call {
+            StatusCall::Volumes => format!("the host of {node}"),
+            StatusCall::Instances => id.to_string(),
+        };
+        let action = call.action();
+        text!["{zone} may be down: EC2 reports {impaired} as impaired, and {action} has failed"]
     }
 }
 

@@ -57,7 +57,7 @@ pub(super) fn select_targets<'a>(
     let all = etcd_clusters(proposer)?;
     // Check for an outage first: a member in a failed zone is unavailable although it still has its
     // volume.
-    if let Some(outage) = proposer.observed.zone_outages().first() {
+    if let Some(outage) = zone_outages(proposer).first() {
         return Err(outage_refusal(proposer, outage, &all).into());
     }
 
@@ -242,6 +242,19 @@ fn nothing_lost_refusal(
     Ok(Refusal::new(RefusalKind::NothingLost, message))
 }
 
+/// Returns the zone outages that refuse this request.
+fn zone_outages<'a>(proposer: &Proposer<'a>) -> Vec<ZoneOutage<'a>> {
+    let Proposer {
+        observed, request, ..
+    } = *proposer;
+    let is_new_plan = request.id.is_none() && !request.is_check;
+    if is_new_plan && !request.wants_newest_data() {
+        let checks = &observed.status_checks;
+        return ZoneOutage::find_for_rollback(&observed.cluster, &observed.volumes, checks);
+    }
+    observed.zone_outages()
+}
+
 /// Builds the refusal for a suspected zone outage. It suggests a manual restore without the zone.
 fn outage_refusal(
     proposer: &Proposer<'_>,
@@ -271,26 +284,45 @@ fn outage_refusal(
             Remedy::send(plan)
         ]);
     }
+    if outage.failed_call.is_some() {
+        let plans = all.iter().filter_map(|points| {
+            Some(Event {
+                allow_impaired_zone: Some(true),
+                ..manual_plan(proposer, points)?
+            })
+        });
+        if let Some(plan) = Event::join(plans) {
+            message.push(text![". If you know that it is up, ", Remedy::send(plan)]);
+        }
+    }
     Refusal::new(RefusalKind::ZoneImpaired, message)
 }
 
-/// Returns the request as a manual plan for the members outside the failed zones. Returns `None` if
-/// it does not restore this etcd cluster, or they are no quorum.
-fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Option<Event> {
-    let Proposer {
-        observed, request, ..
-    } = proposer;
-    let health = observed.assess_members(points.name());
+/// Returns the request as a manual plan, unless it does not restore this etcd cluster.
+fn manual_plan(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Option<Event> {
+    let request = proposer.request;
+    let health = proposer.observed.assess_members(points.name());
     // Members that are only stopped or unreachable come back with their data.
     let is_needed = !request.wants_newest_data() || health.needs_recovery();
     if !request.applies_to(points.name()) || !is_needed {
         return None;
     }
-    let (outages, backups) = (
-        observed.zone_outages(),
-        LastBackups::from_points(&points.all),
-    );
-    let mut members = health.names();
+    Some(Event {
+        at: request.at.map(|at| at.to_string()),
+        replace: request.replace.then_some(true),
+        kms_key: request.kms_key.clone(),
+        initialization_rate: request.initialization_rate,
+        ..points.etcd_cluster.event(Mode::Plan)
+    })
+}
+
+/// Limits the manual plan to the members outside the failed zones, if they are a quorum.
+fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Option<Event> {
+    let observed = proposer.observed;
+    let plan = manual_plan(proposer, points)?;
+    let outages = zone_outages(proposer);
+    let backups = LastBackups::from_points(&points.all);
+    let mut members = observed.assess_members(points.name()).names();
     let needed = quorum(members.len());
     members.retain(|member| {
         let member_ref = MemberRef {
@@ -300,12 +332,5 @@ fn plan_without_outage(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Op
         let zone = backups.current_zone(&member_ref, &observed.volumes);
         outages.iter().all(|it| Some(&it.volume.zone) != zone)
     });
-    let plan = Event {
-        at: request.at.map(|at| at.to_string()),
-        replace: request.replace.then_some(true),
-        kms_key: request.kms_key.clone(),
-        initialization_rate: request.initialization_rate,
-        ..points.etcd_cluster.event(Mode::Plan)
-    };
     (members.len() >= needed).then(|| limit_to_members(plan, &members))
 }

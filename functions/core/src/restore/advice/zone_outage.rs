@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::members;
 use etcd_backup_contract::restore::Event;
@@ -10,6 +10,7 @@ use etcd_backup_contract::{field, text};
 
 use super::offer::Offer;
 use crate::model::ec2::ids::{Member, Zone};
+use crate::model::ec2::status_checks::StatusCall;
 use crate::model::kops::zone_outage::limit_to_members;
 use crate::model::raft::quorum;
 use crate::model::volume_plan::source::RestoreSources;
@@ -24,7 +25,14 @@ pub(crate) fn refusal(situation: &Situation<'_>, sources: &RestoreSources<'_>) -
     }
     let is_used = |zone: &Zone| sources.members.iter().any(|source| source.zone == *zone);
     let mut outages = situation.outages().into_iter();
-    let mut message = outages.find(|it| is_used(&it.volume.zone))?.message();
+    let outage = outages.find(|it| is_used(&it.volume.zone))?;
+    let mut message = outage.message();
+    if outage.failed_call.is_some() {
+        message.push(text![
+            ". If you know that it is up, ",
+            Remedy::PlanAgain(enabled_flag(field!(restore.allow_impaired_zone)))
+        ]);
+    }
     if quorum_elsewhere(situation, sources).is_none() {
         message.push(". Otherwise wait for the zone");
         message = message.and(move_advice(situation, sources));
@@ -73,9 +81,21 @@ pub(super) fn leave_out_zone(
     offer.event = limit_to_members(offer.event.clone(), &elsewhere);
     let outage = situation.outages().into_iter().next()?;
     let (zone, node) = (&outage.volume.zone, &outage.node);
+    let if_zone_is_up = if let Some(action) = outage.failed_call.map(StatusCall::action) {
+        text![
+            "{action} has failed. If {zone} is up, add ",
+            field!(restore.allow_impaired_zone)
+        ]
+    } else {
+        text!["If only the host of {node} has failed, terminate that node"]
+    };
     offer.explanations.push(text![
-"If only the host of {node} has failed, terminate that node. If {zone} is down, restore only ",
-members(&elsewhere), ", with ", field!(restore.allow_attached)]);
+        if_zone_is_up,
+        ". If {zone} is down, restore only ",
+        members(&elsewhere),
+        ", with ",
+        field!(restore.allow_attached)
+    ]);
     Some(())
 }
 

@@ -12,7 +12,7 @@ use aws_sdk_ec2::types::{
 };
 use etcd_backup_core::model::ec2::ids::{InstanceId, VolumeId};
 use etcd_backup_core::model::ec2::node_state::{InactiveNodes, InactiveState};
-use etcd_backup_core::model::ec2::status_checks::{StatusChecks, VolumeFault};
+use etcd_backup_core::model::ec2::status_checks::{StatusCall, StatusChecks, VolumeFault};
 use etcd_backup_core::model::ec2::volume::Volume;
 use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
@@ -20,8 +20,8 @@ use tokio::time::{Instant, timeout_at};
 use super::client::Ec2Client;
 use crate::aws::error::{AwsError, AwsErrorKind};
 
-const DESCRIBE_VOLUME_STATUS: &str = "DescribeVolumeStatus";
-const DESCRIBE_INSTANCE_STATUS: &str = "DescribeInstanceStatus";
+const DESCRIBE_VOLUME_STATUS: &str = StatusCall::Volumes.action();
+const DESCRIBE_INSTANCE_STATUS: &str = StatusCall::Instances.action();
 /// The most IDs that `DescribeInstanceStatus` accepts.
 const MAX_IDS: usize = 100;
 /// Into how many calls a call is split if one of its resources is gone.
@@ -62,7 +62,15 @@ impl Ec2Client {
             Box::pin(read_by_id(DESCRIBE_INSTANCE_STATUS, node_ids, |ids| self
                 .instance_statuses(ids))),
         );
+        let mut failed_calls = BTreeSet::new();
+        if volume_error.is_some() {
+            failed_calls.insert(StatusCall::Volumes);
+        }
+        if node_error.is_some() {
+            failed_calls.insert(StatusCall::Instances);
+        }
         let mut checks = StatusChecks {
+            failed_calls,
             volumes: volumes.iter().filter_map(impaired_volume).collect(),
             read_error: volume_error
                 .or(node_error)
