@@ -110,8 +110,10 @@ explained! {
         /// restored members.
         VolumeAttached = "VolumeAttached" =>
             "Stop the control-plane node, or set `allow_attached`. The second stage checks again",
-        /// A snapshot is pending or has failed.
-        SnapshotNotCompleted = "SnapshotNotCompleted" => "Wait, or choose another snapshot",
+        /// A snapshot is pending or has failed, or `recover` could not check a
+        /// [survivor](../recover.md#if-a-member-has-survived).
+        SnapshotNotCompleted = "SnapshotNotCompleted" =>
+            "Wait, remove the cause, or choose another snapshot",
         /// A snapshot is in the EBS archive tier.
         SnapshotArchived = "SnapshotArchived" => "Restore it to the standard tier",
         /// The snapshot's etcd data is corrupt or unreadable.
@@ -171,8 +173,9 @@ explained! {
         /// `replace_member` cannot confirm that every etcd cluster keeps quorum without the member's
         /// node.
         QuorumAtRisk = "QuorumAtRisk" => "Repair the other members first",
-        /// A member's volume and host are both impaired. A restore or recovery would stop the healthy
-        /// nodes, then stall waiting for the impaired node to terminate.
+        /// A member's volume and host are both impaired. For a rollback, one is enough if the other's
+        /// status cannot be read. A restore or recovery would stop the healthy nodes, then stall
+        /// waiting for the impaired node to terminate.
         ZoneImpaired = "ZoneImpaired" =>
             "If the zone is down, [restore without that \
              member](../repairs.md#an-availability-zone-is-down). If only the host failed, \

@@ -25,6 +25,7 @@ mod refusals;
 pub(crate) mod replacement;
 mod risks;
 mod survivors;
+mod unassessed_survivors;
 mod undo;
 mod wipes;
 

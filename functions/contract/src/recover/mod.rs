@@ -14,9 +14,12 @@ pub use response::{
     Change, EtcdClusterReport, Execution, GroupReport, Mail, Nodes, Outcome, Response, Way,
 };
 
+/// The etcd cluster for Kubernetes Events, which expire after an hour.
+pub const EVENTS: &str = "events";
+
 /// Returns whether worker nodes cache this etcd cluster's revisions. This is true of every etcd
 /// cluster except `events`, which only API servers watch.
 #[must_use]
 pub fn is_watched_by_workers(etcd_cluster: &str) -> bool {
-    etcd_cluster != "events"
+    etcd_cluster != EVENTS
 }

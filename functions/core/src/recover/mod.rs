@@ -59,7 +59,7 @@ pub use run::job::{AbortState, CurrentPhase, HELP_DELAY, RecoveryJob};
 pub use run::next::next_action;
 pub use survivors::inspection::{
     UnverifiedSurvivors, all as survivor_temp_snapshots, await_survivor_snapshots,
-    expired as expired_temp_snapshots,
+    expired as expired_temp_snapshots, failed as failed_temp_snapshots,
 };
 pub use survivors::snapshots::snapshots_to_compare as survivors_to_compare;
 

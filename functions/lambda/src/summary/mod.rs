@@ -19,7 +19,7 @@ use etcd_backup_operations::aws::time;
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
         DataReplaced, EncryptionChanges, NewerBackup, NewerPointPassedOver, NoProgress,
-        OtherHistory, VolumeReplaced, VotersMissing,
+        OtherHistory, VolumeReplaced, VotersMissing, WritesLost,
     };
     for warning in warnings {
         if matches!(
@@ -32,6 +32,7 @@ fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
                 | OtherHistory
                 | VolumeReplaced
                 | VotersMissing
+                | WritesLost
         ) {
             summary = summary.with_sentence(&format!("Warning: {}.", warning.message.as_str()));
         }

@@ -147,6 +147,8 @@ impl RecoveryRunner<'_> {
                         continue;
                     }
                     self.observed.not_snapshotted.insert(volume.clone());
+                    let error = failed.error.message.clone();
+                    self.observed.snapshot_errors.insert(volume.clone(), error);
                 }
                 AwsCall::DeleteSnapshot(temp_snapshot) => {
                     if is_transient

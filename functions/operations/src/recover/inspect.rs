@@ -37,11 +37,7 @@ impl RecoveryRunner<'_> {
                 RequiredRead::Snapshot(snapshot) => snapshots.push(snapshot),
                 RequiredRead::Ancestry(comparison) => comparisons.push(comparison),
                 RequiredRead::Leftover(snapshot) => self.read_leftover(snapshot).await?,
-                RequiredRead::Survivor(temp_snapshot) => {
-                    self.sink
-                        .progress(ProgressUpdate::Started("Reading a survivor's data"));
-                    self.read_deeply(temp_snapshot).await?;
-                }
+                RequiredRead::Survivor(temp_snapshot) => self.read_survivor(temp_snapshot).await,
             }
         }
         if !snapshots.is_empty() || !comparisons.is_empty() {
@@ -113,6 +109,27 @@ impl RecoveryRunner<'_> {
         measure
             .await
             .map_err(|error| snapshot_read_error(snapshot, error))
+    }
+
+    /// The proposal decides what a failure means, because the other snapshots may be readable.
+    async fn read_survivor(&mut self, temp_snapshot: SnapshotId) {
+        if self
+            .observed
+            .unreadable_survivors
+            .contains_key(&temp_snapshot)
+        {
+            return;
+        }
+        self.sink
+            .progress(ProgressUpdate::Started("Reading a survivor's data"));
+        if let Err(error) = self.read_deeply(temp_snapshot.clone()).await {
+            self.mark_unreadable(temp_snapshot, error);
+        }
+    }
+
+    pub(super) fn mark_unreadable(&mut self, temp_snapshot: SnapshotId, error: AwsError) {
+        let unreadable = &mut self.observed.unreadable_survivors;
+        unreadable.insert(temp_snapshot, error.message);
     }
 
     /// A running replacement can delete its snapshots at any time, which must not block a recovery.

@@ -77,9 +77,7 @@ impl RecoveryRunner<'_> {
                     }
                 };
             if let SurvivorReadLimit::Lambda(flags) = limit {
-                let bytes = self.survivor_data_size(&reads).await;
-                survivor_bytes +=
-                    bytes.map_err(|error| self.preflight_error(direction, error, None))?;
+                survivor_bytes += self.survivor_data_size(&reads).await;
                 recover::function::check_size(survivor_bytes, flags)
                     .map_err(|refusal| self.refuse(direction, refusal))?;
             }
@@ -88,14 +86,18 @@ impl RecoveryRunner<'_> {
         }
     }
 
-    async fn survivor_data_size(&self, reads: &[RequiredRead]) -> Result<u64, AwsError> {
+    /// Returns how much these reads fetch from survivors, and records those that cannot be read.
+    async fn survivor_data_size(&mut self, reads: &[RequiredRead]) -> u64 {
         let mut bytes = 0;
         for request in reads {
             if let RequiredRead::Survivor(temp_snapshot) = request {
-                bytes += self.data_size(temp_snapshot).await?;
+                match self.data_size(temp_snapshot).await {
+                    Ok(size) => bytes += size,
+                    Err(error) => self.mark_unreadable(temp_snapshot.clone(), error),
+                }
             }
         }
-        Ok(bytes)
+        bytes
     }
 
     pub(super) fn generate_id(&self) -> RestoreId {

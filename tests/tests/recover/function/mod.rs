@@ -76,7 +76,7 @@ async fn refusal_type(function: &RunningFunction, event: &Value) -> Value {
 }
 
 /// Returns the event suggested by the last advice step in `response`.
-fn last_suggested_event(response: &Value) -> Value {
+pub(super) fn last_suggested_event(response: &Value) -> Value {
     let step = response["advice"].as_array().unwrap().last().unwrap();
     step["what"].as_array().unwrap().last().unwrap()["do"]["recover"].clone()
 }

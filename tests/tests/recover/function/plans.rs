@@ -63,20 +63,6 @@ async fn pending_temp_snapshot_times_out_across_invocations() {
 }
 
 #[tokio::test]
-async fn failed_temp_snapshot_falls_back_to_point() {
-    let account = LocalAws::account();
-    let (plane, _, _) = setup_single_survivor(&account).await;
-    let function = plane.recover_function().start().await;
-    account.keep_snapshots_pending().await;
-    let waiting = invoke_expecting(&function, &json!({}), "waiting").await;
-    advance_clock(&account, 5).await;
-    let temp_snapshot = waiting["probes"][0].as_str().unwrap();
-    account.change_snapshots(temp_snapshot).state("error").await;
-    let plan = invoke_expecting(&function, &json!({}), "planned").await;
-    assert_eq!(plan["etcd_clusters"][0]["continued_from"], json!([]));
-}
-
-#[tokio::test]
 async fn plan_timeout_suggests_working_cli_command() {
     let account = LocalAws::account();
     let (plane, shell, _) = setup_single_survivor(&account).await;

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::findings::{Findings, Layout};
 use etcd_backup_contract::position::Ancestry;
 use jiff::Timestamp;
@@ -31,6 +32,8 @@ pub struct CachedReads {
     #[serde(skip_serializing_if = "SentTokens::is_empty")]
     sent_tokens: SentTokens,
     not_snapshotted: BTreeSet<VolumeId>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    unreadable_survivors: BTreeMap<SnapshotId, Text>,
     #[serde(rename = "settled_probes")]
     attempted_deletions: BTreeSet<SnapshotId>,
     /// The recovery record's tags, cached because the next listing may not show the latest
@@ -68,6 +71,7 @@ impl CachedReads {
             ancestries: observed.ancestries.clone().into_iter().collect(),
             has_waited_for_survivors: observed.has_waited_for_survivors,
             not_snapshotted: observed.not_snapshotted.clone(),
+            unreadable_survivors: observed.unreadable_survivors.clone(),
             ..Self::default()
         }
     }
@@ -117,6 +121,7 @@ impl CachedReads {
         observed.created = self.created;
         observed.sent_tokens = self.sent_tokens;
         observed.not_snapshotted = self.not_snapshotted;
+        observed.unreadable_survivors = self.unreadable_survivors;
         observed.attempted_deletions = self.attempted_deletions;
         if let Some(record) = self.record
             && let Some(anchor) = observed

@@ -7,6 +7,7 @@ pub(super) mod stores;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::findings::Findings;
 use etcd_backup_contract::position::Ancestry;
 use etcd_backup_contract::warning::Warning;
@@ -83,8 +84,8 @@ pub struct ObservedCluster {
     pub last_writes: BTreeMap<SnapshotId, Option<Timestamp>>,
     /// The results of log ancestry checks.
     pub ancestries: BTreeMap<AncestryQuery, Ancestry>,
-    /// Whether this run has waited for the survivors' temporary snapshots. After that, a survivor
-    /// without a snapshot counts as failed.
+    /// Whether this run has waited for the survivors' temporary snapshots. After that, a plan asks
+    /// about a survivor that has none.
     pub has_waited_for_survivors: bool,
     /// The volume IDs that EC2 returned to this run, by source snapshot. Unlike tags, these cannot
     /// be forged.
@@ -94,6 +95,10 @@ pub struct ObservedCluster {
     /// Volumes for which this run's snapshot request failed. The recovery can proceed without those
     /// snapshots.
     pub not_snapshotted: BTreeSet<VolumeId>,
+    /// The errors of those requests, if this invocation made them.
+    pub snapshot_errors: BTreeMap<VolumeId, Text>,
+    /// The survivors' temporary snapshots that this run could not read, with the errors.
+    pub unreadable_survivors: BTreeMap<SnapshotId, Text>,
     /// Temporary snapshots that this run has deleted or failed to delete. EC2 may still list them.
     pub attempted_deletions: BTreeSet<SnapshotId>,
 }
@@ -139,6 +144,8 @@ impl ObservedCluster {
             created: BTreeMap::new(),
             sent_tokens: SentTokens::default(),
             not_snapshotted: BTreeSet::new(),
+            snapshot_errors: BTreeMap::new(),
+            unreadable_survivors: BTreeMap::new(),
             attempted_deletions: BTreeSet::new(),
         }
     }
@@ -153,6 +160,8 @@ impl ObservedCluster {
             ancestries: self.ancestries.clone(),
             has_waited_for_survivors: self.has_waited_for_survivors,
             not_snapshotted: self.not_snapshotted.clone(),
+            snapshot_errors: self.snapshot_errors.clone(),
+            unreadable_survivors: self.unreadable_survivors.clone(),
             ..Self::new(self.cluster.clone())
         }
     }

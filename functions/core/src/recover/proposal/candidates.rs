@@ -6,6 +6,7 @@ use etcd_backup_contract::recover::Way;
 use jiff::SignedDuration;
 
 use super::target::RecoveryTarget;
+use super::unassessed::{MissingEvidence, UnassessedSurvivor};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::raft::quorum;
@@ -19,6 +20,8 @@ pub(super) struct SurvivorCandidates<'a> {
     pub volumes: BTreeMap<Member, &'a Volume>,
     /// Messages explaining why volumes with data were not selected as candidates.
     pub skipped: Vec<String>,
+    /// The members that are no candidates because they have several such volumes.
+    pub ambiguous: Vec<UnassessedSurvivor>,
 }
 
 impl<'a> SurvivorCandidates<'a> {
@@ -51,14 +54,22 @@ impl<'a> SurvivorCandidates<'a> {
         }
 
         let mut volumes = BTreeMap::new();
+        let mut ambiguous = Vec::new();
         for (member, member_volumes) in by_member {
             if let [only] = member_volumes[..] {
                 volumes.insert(member, only);
             } else {
                 skipped.push(format!("member {member} has several volumes"));
+                let ids = member_volumes.iter().map(|volume| volume.id.clone());
+                let cause = MissingEvidence::SeveralVolumes(ids.collect());
+                ambiguous.push(UnassessedSurvivor { member, cause });
             }
         }
-        Self { volumes, skipped }
+        Self {
+            volumes,
+            skipped,
+            ambiguous,
+        }
     }
 }
 

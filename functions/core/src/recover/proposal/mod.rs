@@ -24,6 +24,7 @@ mod risks;
 mod selection;
 mod target;
 mod targets;
+mod unassessed;
 pub(super) mod untagged;
 
 // Final checks shared by all proposals.

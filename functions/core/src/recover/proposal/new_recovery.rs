@@ -15,6 +15,7 @@ use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
+use super::unassessed::{AtStake, ensure_survivors_assessed};
 use crate::model::catalog::DataRequest;
 use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::{EtcdCluster, VolumeId};
@@ -66,6 +67,11 @@ pub(super) fn propose_new_recovery(
     for target in &restored {
         warnings.extend(target.points.copies_warning(request.at, *now));
     }
+    let mut at_stake = Vec::new();
+    for target in &restored {
+        let survivors = plans[target.points.name()].unassessed.clone();
+        at_stake.push(AtStake { target, survivors });
+    }
     let mut preflight_calls = Vec::new();
     for (name, planned) in plans {
         for volume in &planned.unverified {
@@ -76,6 +82,7 @@ pub(super) fn propose_new_recovery(
         warnings.extend(planned.warnings);
         preflight_calls.extend(planned.retirements.into_iter().map(AwsCall::Retag));
     }
+    ensure_survivors_assessed(proposer, at_stake, &etcd)?;
     ensure_no_awaited_point(proposer, &restored, &etcd)?;
     for RecoveryTarget { points, members } in &unrestored {
         if would_not_survive_restart(members) {

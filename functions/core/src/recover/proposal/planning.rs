@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{links, text};
 
 use super::ambiguous_data::{
     accepted_data_warning, ensure_data_not_replaced, ensure_live_data_not_replaced,
@@ -16,8 +16,9 @@ use super::manual::manual_restore_advice;
 use super::newer_backup;
 use super::outcome::ProposalError;
 use super::proposer::Proposer;
-use super::rebuild::{RebuildAttempt, RebuildProposal, try_rebuild};
+use super::rebuild::{RebuildAssessment, RebuildAttempt, RebuildProposal, try_rebuild};
 use super::target::RecoveryTarget;
+use super::unassessed::UnassessedSurvivor;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
@@ -43,6 +44,8 @@ pub(super) struct EtcdRecoveryPlan {
     /// The survivor volumes that still need a temporary snapshot. The plan is provisional until
     /// this is empty.
     pub unverified: Vec<VolumeId>,
+    /// The survivors that the plan gives up without having seen their data.
+    pub unassessed: Vec<UnassessedSurvivor>,
 }
 
 pub(super) fn plan(
@@ -55,7 +58,11 @@ pub(super) fn plan(
     let points = &target.points;
     proposer.allow_deferred_read(ensure_live_data_not_replaced(proposer, target))?;
     let is_damaged = target.members.quorum() == QuorumState::Damaged;
-    let mut planned = match try_rebuild(proposer, target)? {
+    let RebuildAssessment {
+        attempt,
+        unassessed,
+    } = try_rebuild(proposer, target)?;
+    let mut planned = match attempt {
         RebuildAttempt::Planned(rebuild_plan) => plan_rebuild(proposer, target, rebuild_plan)?,
         RebuildAttempt::NoSurvivor if is_damaged => {
             return Err(damaged::cannot_rebuild_refusal(
@@ -82,6 +89,7 @@ pub(super) fn plan(
     };
     let warning = newer_backup::record_and_warn(&mut planned.restored, points);
     planned.warnings.extend(warning);
+    planned.unassessed = unassessed;
     Ok(planned)
 }
 
@@ -154,6 +162,7 @@ fn plan_rebuild(
         warnings,
         retirements: checked.retirements,
         unverified,
+        unassessed: Vec::new(),
     })
 }
 
@@ -225,10 +234,12 @@ fn plan_rollback(
     warnings.extend(points.verdict_warnings(point, proposer.now));
     warnings.extend(checked.warnings);
     if let Some(reason) = reason {
-        let message = format!(
-            "{reason}. All members will be rolled back to the recovery point, and the survivors' \
-             volumes will be retired with their data"
-        );
+        let message = text![
+            "{reason}. All members will be rolled back to the recovery point. The survivors' \
+             volumes will be retired, and `export` can save their data from a snapshot (",
+            links::RESTORE_BACKUP,
+            ")"
+        ];
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     } else if members.quorum() == QuorumState::Lost && !members.volumes_with_data.is_empty() {
         warnings.push(survivor_data_warning(
@@ -261,6 +272,7 @@ fn plan_rollback(
         warnings,
         retirements: checked.retirements,
         unverified: Vec::new(),
+        unassessed: Vec::new(),
     })
 }
 

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, join};
+use etcd_backup_contract::advice::join;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 
@@ -11,9 +11,9 @@ use super::candidates::SurvivorCandidates;
 use super::outcome::{ProposalError, RequiredRead, request_reads};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
+use super::unassessed::{MissingEvidence, UnassessedSurvivor};
 use super::{damaged, unhealthy};
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
-use crate::model::ec2::volume::Volume;
 use crate::model::members::{MembershipHealth, QuorumState, confirm_fix_step};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
@@ -33,6 +33,12 @@ const MAX_POINTS_TO_TRY: usize = 8;
 /// Maximum number of older points to try after finding one that restores only some of the lost
 /// members.
 const MAX_EXTRA_POINTS_TO_TRY: usize = 2;
+
+/// The best that can be planned from the evidence, and the survivors for which it is missing.
+pub(super) struct RebuildAssessment<'a> {
+    pub attempt: RebuildAttempt<'a>,
+    pub unassessed: Vec<UnassessedSurvivor>,
+}
 
 /// The result of trying to plan a survivor rebuild.
 pub(super) enum RebuildAttempt<'a> {
@@ -68,14 +74,20 @@ struct RebuildSearch<'a> {
 pub(super) fn try_rebuild<'a>(
     proposer: &'a Proposer<'a>,
     target: &'a RecoveryTarget<'a>,
-) -> Result<RebuildAttempt<'a>, ProposalError> {
+) -> Result<RebuildAssessment<'a>, ProposalError> {
     let observed = proposer.observed;
     let candidates = SurvivorCandidates::find(target, &proposer.records);
+    let mut unassessed = candidates.ambiguous.clone();
     if candidates.volumes.is_empty() {
-        if candidates.skipped.is_empty() {
-            return Ok(RebuildAttempt::NoSurvivor);
-        }
-        return Ok(RebuildAttempt::Failed(candidates.skipped.join(", and ")));
+        let attempt = if candidates.skipped.is_empty() {
+            RebuildAttempt::NoSurvivor
+        } else {
+            RebuildAttempt::Failed(candidates.skipped.join(", and "))
+        };
+        return Ok(RebuildAssessment {
+            attempt,
+            unassessed,
+        });
     }
     let is_damaged = target.members.quorum() == QuorumState::Damaged;
     let has_all_snapshots = candidates.volumes.values().all(|volume| {
@@ -93,28 +105,39 @@ pub(super) fn try_rebuild<'a>(
         health: &target.members,
     };
     if !has_all_snapshots && !observed.has_waited_for_survivors {
-        return search.plan_provisionally();
+        let attempt = search.plan_provisionally()?;
+        return Ok(RebuildAssessment {
+            attempt,
+            unassessed,
+        });
     }
-    if !is_damaged {
-        return search.evaluate();
-    }
-    // Each candidate has two temporary snapshots. Read the second in depth now, before any other
-    // check uses it.
-    search.inspect_survivors()?;
-    let logs = damaged::idle_log_ends(proposer, &target.members, &search.candidates)?;
-    let mut attempt = search.evaluate()?;
-    if let RebuildAttempt::Planned(rebuild_plan) = &mut attempt {
-        rebuild_plan.rebuild.damaged = damaged::volumes_to_discard(
-            &target.members,
-            &search.candidates,
-            &logs,
-            &rebuild_plan.rebuild,
-        )?;
-    }
-    Ok(attempt)
+    let attempt = if is_damaged {
+        search.evaluate_damaged()?
+    } else {
+        search.evaluate()?
+    };
+    unassessed.extend(search.unassessed());
+    Ok(RebuildAssessment {
+        attempt,
+        unassessed,
+    })
 }
 
 impl<'a> RebuildSearch<'a> {
+    /// Evaluates the survivors, and checks that they have every write of the damaged members.
+    fn evaluate_damaged(&self) -> Result<RebuildAttempt<'a>, ProposalError> {
+        // Each candidate has two temporary snapshots. Read the second in depth now, before any
+        // other check uses it.
+        self.inspect_survivors()?;
+        let logs = damaged::idle_log_ends(self.proposer, self.health, &self.candidates)?;
+        let mut attempt = self.evaluate()?;
+        if let RebuildAttempt::Planned(RebuildProposal { rebuild, .. }) = &mut attempt {
+            rebuild.damaged =
+                damaged::volumes_to_discard(self.health, &self.candidates, &logs, rebuild)?;
+        }
+        Ok(attempt)
+    }
+
     /// Plans on the assumption that the survivors are usable, which is enough for all other checks.
     fn plan_provisionally(&self) -> Result<RebuildAttempt<'a>, ProposalError> {
         let quorum = quorum(self.members.len());
@@ -171,8 +194,11 @@ impl<'a> RebuildSearch<'a> {
     /// Evaluates the survivors, and selects the newest point that restores all lost members, or
     /// else as many as possible.
     fn evaluate(&self) -> Result<RebuildAttempt<'a>, ProposalError> {
-        self.ensure_snapshots_attempted()?;
-        let (survivors, mut skipped) = self.inspect_survivors()?;
+        let survivors = self.inspect_survivors()?;
+        let mut skipped = Vec::new();
+        for unassessed in self.unassessed() {
+            skipped.push(unassessed.describe().as_str().to_owned());
+        }
         skipped.extend(self.candidates.skipped.clone());
         let mut evidence = RebuildEvidence {
             members: self.members.len(),
@@ -184,7 +210,6 @@ impl<'a> RebuildSearch<'a> {
         };
         // With no recovery point in the evidence, this evaluates only the survivors.
         if let Err(RebuildBlocker::NoSurvivor(reasons)) = self.decide(&evidence)? {
-            self.ensure_no_pending_snapshot()?;
             skipped.extend(describe_reasons(&reasons));
             return Ok(RebuildAttempt::Failed(skipped.join(", and ")));
         }
@@ -249,42 +274,16 @@ impl<'a> RebuildSearch<'a> {
         }
     }
 
-    /// Refuses if no temporary snapshot was attempted for a candidate survivor. This can happen if
-    /// a read reveals a new candidate after the temporary snapshots were taken.
-    fn ensure_snapshots_attempted(&self) -> Result<(), Refusal> {
-        let Proposer { observed, now, .. } = *self.proposer;
-        for Volume { id, .. } in self.candidates.volumes.values() {
-            if inspection::best_snapshot(observed, id, now).is_none()
-                && !observed.not_snapshotted.contains(id)
-            {
-                return Err(self.missing_snapshot_refusal(id));
+    /// Returns the candidates that have no readable temporary snapshot.
+    fn unassessed(&self) -> Vec<UnassessedSurvivor> {
+        let mut unassessed = Vec::new();
+        for (member, volume) in &self.candidates.volumes {
+            if let Some(cause) = MissingEvidence::find(self.proposer, &volume.id) {
+                let member = member.clone();
+                unassessed.push(UnassessedSurvivor { member, cause });
             }
         }
-        Ok(())
-    }
-
-    fn ensure_no_pending_snapshot(&self) -> Result<(), Refusal> {
-        let Proposer { observed, now, .. } = *self.proposer;
-        for Volume { id, .. } in self.candidates.volumes.values() {
-            let temp_snapshot = inspection::best_snapshot(observed, id, now);
-            if temp_snapshot
-                .is_some_and(|temp_snapshot| temp_snapshot.state == SnapshotState::Pending)
-            {
-                return Err(self.missing_snapshot_refusal(id));
-            }
-        }
-        Ok(())
-    }
-
-    /// Builds the refusal for a survivor without a completed snapshot. The survivor's data may
-    /// still be usable, so only the operator may decide to discard it.
-    fn missing_snapshot_refusal(&self, volume: &VolumeId) -> Refusal {
-        let rollback_advice =
-            inspection::rollback_advice(self.proposer.observed, [self.points.name()], None);
-        let reason = text!["{volume} may have survived, but has no completed temporary snapshot"]
-            .and(rollback_advice);
-        let reason = text![reason, ". To wait for one, ", Remedy::again()];
-        Refusal::new(RefusalKind::SnapshotNotCompleted, reason)
+        unassessed
     }
 
     fn nothing_lost_refusal(&self, with_data: &[Member]) -> Refusal {
@@ -312,22 +311,16 @@ impl<'a> RebuildSearch<'a> {
         })
     }
 
-    /// Returns the in-depth findings for the candidates' temporary snapshots, and a message for
-    /// each candidate without one.
+    /// Returns the in-depth findings for the candidates that have a readable temporary snapshot.
     fn inspect_survivors(
         &self,
-    ) -> Result<(BTreeMap<&Member, SnapshotWithFindings<'a>>, Vec<String>), ProposalError> {
+    ) -> Result<BTreeMap<&Member, SnapshotWithFindings<'a>>, ProposalError> {
         let Proposer { observed, now, .. } = *self.proposer;
         let mut inspected = BTreeMap::new();
-        let mut missing = Vec::new();
         for (member, volume) in &self.candidates.volumes {
+            let is_readable = MissingEvidence::find(self.proposer, &volume.id).is_none();
             let temp_snapshot = inspection::best_snapshot(observed, &volume.id, now);
-            let Some(temp_snapshot) = temp_snapshot
-                .filter(|temp_snapshot| temp_snapshot.state == SnapshotState::Completed)
-            else {
-                missing.push(format!(
-                    "EC2 has not completed a snapshot of member {member}"
-                ));
+            let Some(temp_snapshot) = temp_snapshot.filter(|_| is_readable) else {
                 continue;
             };
             let snapshot = &temp_snapshot.id;
@@ -339,7 +332,7 @@ impl<'a> RebuildSearch<'a> {
             };
             inspected.insert(member, SnapshotWithFindings { snapshot, findings });
         }
-        Ok((inspected, missing))
+        Ok(inspected)
     }
 
     /// See [`RebuildEvidence::newest`].

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Remedy, Step, Text, join};
 use etcd_backup_contract::findings::Layout;
+use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::recover::Way;
 use etcd_backup_contract::{objects, text};
 
 use super::newer_backups::newer_backup_steps;
 use super::workers::worker_replacement_steps;
+use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
@@ -40,6 +42,7 @@ pub(super) fn steps_after_restart(
         if !steps.is_empty() {
             steps.splice(0..0, terraform.take());
         }
+        steps.splice(0..0, second_recovery_step(observed, record));
         steps.extend(newer_backup_steps(observed, record));
     }
     // A rolling update needs a healthy control plane, and must come after all steps that change
@@ -64,6 +67,22 @@ pub(super) fn steps_after_withdrawal(
     }
     steps.extend(volume_cleanup_step(observed, record));
     steps
+}
+
+/// Returns the step for the etcd clusters that this recovery has left without quorum.
+fn second_recovery_step(observed: &ObservedCluster, record: &RecoveryRecord) -> Option<Step> {
+    let mut lost = observed.assess_live_clusters();
+    lost.retain(|it| {
+        it.needs_recovery() && !record.intent.etcd.contains_key(&it.etcd_cluster.name)
+    });
+    if lost.is_empty() {
+        return None;
+    }
+    let names = etcd_clusters(lost.iter().map(|it| &it.etcd_cluster.name));
+    Some(Step::new(text![
+        "To recover {names} too, ",
+        commands::recover(&observed.cluster)
+    ]))
 }
 
 fn group_status_steps(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Step> {

@@ -379,3 +379,16 @@ pub fn expired(observed: &ObservedCluster, now: Timestamp) -> Vec<SnapshotId> {
     });
     temp_snapshots
 }
+
+/// Returns the survivors' temporary snapshots that EBS could not complete. Plans take no other
+/// while such a snapshot is recent.
+#[must_use]
+pub fn failed(observed: &ObservedCluster) -> Vec<SnapshotId> {
+    let mut temp_snapshots = all(observed);
+    temp_snapshots.retain(|id| {
+        observed
+            .snapshot(id)
+            .is_some_and(|temp_snapshot| temp_snapshot.state == SnapshotState::Error)
+    });
+    temp_snapshots
+}

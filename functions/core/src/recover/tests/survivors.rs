@@ -309,13 +309,38 @@ fn stuck_survivor_snapshot_refuses_and_suggests_rollback() {
     sim.create_blank_volume("a");
     sim.inject_fault(ZoneFault::SnapshotHangs, "c");
     let response = sim.recover(&RecoveryRequest::default());
-    assert!(
-        response_text(&response)
-            .contains("may have survived, but has no completed temporary snapshot")
-    );
+    assert_eq!(response.refusals[0].kind, RefusalKind::SnapshotNotCompleted);
     assert_eq!(sim.sizes(), [1, 1, 1]);
     let back = sim.expect_proposal(&suggested_rollback(&response)).response;
     assert_eq!(survivor_names(&back), "");
+}
+
+/// Either survivor may have writes that the other lacks.
+#[test]
+fn second_survivor_without_snapshot_is_not_given_up_unasked() {
+    let mut sim = RecoverySimulation::new(&["a", "b", "c", "d", "e"], &["main"]);
+    sim.lose_volumes("main", &["a", "b", "c"]);
+    sim.inject_fault(ZoneFault::SnapshotHangs, "d");
+    let response = sim.recover(&RecoveryRequest::default());
+    assert_eq!(response.outcome, Outcome::Refused);
+    assert!(!sim.volume("vol-old-main-d").is_retired());
+    sim.expect_proposal(&suggested_rollback(&response));
+}
+
+#[test]
+fn blank_volume_without_snapshot_can_be_untagged_to_rebuild_from_the_survivor() {
+    let mut sim = with_survivor_c();
+    let blank = sim.create_blank_volume("a");
+    sim.inject_fault(ZoneFault::SnapshotHangs, "a");
+    let asked = response_text(&sim.recover(&RecoveryRequest::default()));
+    assert!(
+        asked.contains(&format!("delete-tags --resources {blank}")),
+        "{asked}"
+    );
+
+    sim.volume(blank.as_str()).tags.clear();
+    let response = sim.expect_proposal(&RecoveryRequest::default()).response;
+    assert_eq!(survivor_names(&response), "c");
 }
 
 #[test]

@@ -228,18 +228,23 @@ impl RecoveryRunner<'_> {
         .into())
     }
 
-    /// Deletes expired temporary snapshots. If the contents of the survivors' temporary snapshots
-    /// caused a refusal, deletes them even if they have not expired. Otherwise new plans would
-    /// reuse them and be refused for an hour, even after the operator fixes the problem.
+    /// Deletes expired temporary snapshots, and those whose contents or failure caused a refusal.
+    /// Otherwise new plans would reuse them and be refused, even after the operator fixes the
+    /// problem.
     async fn clean_up_temp_snapshots(&mut self, response: &mut Response) {
         let were_inspected = !self.observed.last_writes.is_empty();
         let caused_refusal = response.is_refused_for(RefusalKind::NothingLost)
             || response.is_refused_for(RefusalKind::WritesAtRisk);
-        let stale = if were_inspected && caused_refusal {
+        let mut stale = if were_inspected && caused_refusal {
             self.survivor_temp_snapshots()
         } else {
             recover::expired_temp_snapshots(&self.observed, self.ec2.now())
         };
+        if response.is_refused_for(RefusalKind::SnapshotNotCompleted) {
+            stale.extend(recover::failed_temp_snapshots(&self.observed));
+            stale.sort();
+            stale.dedup();
+        }
         response
             .warnings
             .extend(self.delete_unused_temp_snapshots(&stale).await);
