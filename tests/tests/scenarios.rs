@@ -24,6 +24,7 @@ mod invalid_settings;
 mod lambda_console;
 mod latest_data;
 mod local_aws;
+mod missing_evidence;
 mod model;
 mod moto;
 mod networks;

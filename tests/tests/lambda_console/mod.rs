@@ -8,7 +8,7 @@ mod journeys;
 mod late_undo;
 mod new_etcd;
 mod next_steps;
-mod operator;
+pub(crate) mod operator;
 mod pasting;
 mod questions;
 mod real_commands;

@@ -14,11 +14,11 @@ use super::single_node::events_with;
 use crate::etcds::CLUSTER;
 
 /// More invocations than two etcd clusters ever need.
-pub(super) const MAX_INVOCATIONS: usize = 20;
+pub(crate) const MAX_INVOCATIONS: usize = 20;
 
 /// An event, and the function to send it to.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Invocation {
+pub(crate) struct Invocation {
     pub function: String,
     pub event: Value,
 }
@@ -32,7 +32,7 @@ impl Invocation {
     }
 
     /// Returns the one invocation that the summary names for a manual restore, if any.
-    pub(super) fn named_in(response: &Value) -> Option<Self> {
+    pub(crate) fn named_in(response: &Value) -> Option<Self> {
         static PHRASE: LazyLock<Regex> = LazyLock::new(|| {
             Regex::new(r"the event under `(\w+)` to the `(\w+)` function").unwrap()
         });
@@ -61,7 +61,7 @@ fn give_up_survivors(response: &Value) -> Option<Invocation> {
     answers.pop().map(Invocation::plan)
 }
 
-pub(super) fn summary(response: &Value) -> &str {
+pub(crate) fn summary(response: &Value) -> &str {
     response["summary"].as_str().unwrap()
 }
 
