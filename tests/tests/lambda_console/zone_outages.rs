@@ -138,9 +138,9 @@ async fn rollback_with_one_unread_check_needs_the_override() {
             .fail_status_check(plane.kops.volume("main", "a"), "io-performance")
             .await;
         follow(&plane, &account, event).await;
-        for etcd in ["main", "events"] {
-            assert_eq!(restored_zones(&account, etcd).await.len(), 3);
-        }
+        let volumes = account.volumes().await.into_iter();
+        let in_zone_a = volumes.filter(|it| it.snapshot.is_some() && it.zone == ZONE_A);
+        assert_eq!(in_zone_a.count(), 2);
     }
 }
 

@@ -73,7 +73,8 @@ async fn attempt(
     account.clear_faults().await;
     // Let the hung calls take effect, so that they cannot disturb the next attempt.
     if fault.is_some_and(|fault| fault.failure == Failure::Hang) {
-        clock::sleep(HANG).await;
+        clock::skip(HANG);
+        clock::sleep(Duration::from_secs(1)).await;
     }
     let calls = account.all_calls().await;
     let actions = calls.into_iter().map(|call| call.action).collect();

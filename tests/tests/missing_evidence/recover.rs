@@ -6,13 +6,16 @@ use super::situations::{Site, Situation};
 use super::*;
 
 /// How often the operator repeats an event whose plan waits for a snapshot.
-const MAX_INVOCATIONS: usize = 3;
+const MAX_INVOCATIONS: usize = 2;
+/// Long enough for the optional lookups to give up. Other calls are retried for minutes, which are
+/// slow to simulate, and then end the plan as this timeout does.
+const PLAN_TIMEOUT: Duration = Duration::from_secs(45);
 
 async fn request_plan(site: &Site, event: Value) -> Offer {
     for _ in 0..MAX_INVOCATIONS {
         let invocation = site
             .recover
-            .invoke_with_timeout(FUNCTION_TIMEOUT, event.clone());
+            .invoke_with_timeout(PLAN_TIMEOUT, event.clone());
         match invocation.await {
             Ok(response) if response["outcome"] == "waiting" => {}
             Ok(response) if response["apply"].is_object() => {

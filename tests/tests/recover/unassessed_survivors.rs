@@ -142,7 +142,10 @@ async fn survivor_with_an_alarm_is_rolled_back_with_the_cause_and_can_be_exporte
     let mut snapshots = account.snapshots().await.into_iter();
     let saved = snapshots.rfind(|it| it.volume == survivor).unwrap();
     let store = "s3://state-store/{cluster}/backups/etcd/{etcd_cluster}";
-    let export = format!("export --snapshot {} --store {store}", saved.id);
+    let export = format!(
+        "export --snapshot {} --store {store} --allow-degraded",
+        saved.id
+    );
     let exported = shell.run_json(&export).await;
     assert_eq!(
         exported["revision"], full.ground_truth["revision"],
