@@ -58,7 +58,9 @@ explained! {
             "Follow `suggestion`. To restore this data anyway, name it in `recovery_point`",
         /// The restore would lose data that can still be kept, so the plan
         /// [asks](restore.md#questions).
-        ChoiceRequired = "ChoiceRequired" => "Choose one of the answers in `suggestion`",
+        ChoiceRequired = "ChoiceRequired" =>
+            "Choose one of the answers in `suggestion`. [`export`](export.md#replaced-data) has \
+             them in its message",
         /// A snapshot's or volume's tags do not identify its cluster and member, or contradict the
         /// event.
         NotOurs = "NotOurs" =>

@@ -7,6 +7,7 @@ use etcd_backup_core::model::ec2::ids::SnapshotId;
 use etcd_backup_core::model::snapshot_selection::{
     ReadCache, ReadCacheEntry, ReadCandidate, ReadSelection, SelectionError,
 };
+use etcd_backup_etcd::BlockSourceError;
 use etcd_backup_etcd::files::DataError;
 use futures::future::join_all;
 use tokio::time::Instant;
@@ -22,6 +23,7 @@ pub(crate) struct SelectionDriver<'a> {
     ebs: &'a EbsClient,
     limits: ReadLimits,
     cache: ReadCache,
+    failed_read: Option<BlockSourceError>,
 }
 
 impl<'a> SelectionDriver<'a> {
@@ -34,6 +36,7 @@ impl<'a> SelectionDriver<'a> {
                 deadline,
             },
             cache: ReadCache::new(),
+            failed_read: None,
         }
     }
 
@@ -58,11 +61,22 @@ impl<'a> SelectionDriver<'a> {
                         RefusalKind::UnsupportedSnapshot,
                         format!("{snapshot}: {error}"),
                     )),
-                    Err(error) => ReadCacheEntry::Inconclusive(error.to_string()),
+                    Err(error) => {
+                        if let DataError::Unreadable(failure) = &error {
+                            self.failed_read.get_or_insert_with(|| failure.clone());
+                        }
+                        ReadCacheEntry::Inconclusive(error.to_string())
+                    }
                 };
                 self.cache.insert(snapshot, entry);
             }
         }
+    }
+
+    /// Returns the first call that failed while a position was read. A selection without that
+    /// position may be of a member that has fallen behind.
+    pub(crate) fn failed_read(&self) -> Option<&BlockSourceError> {
+        self.failed_read.as_ref()
     }
 
     /// Marks a candidate as unusable, so that the next selection skips it.

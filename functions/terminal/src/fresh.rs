@@ -1,5 +1,4 @@
-//! Creates a recovery point for one etcd cluster, or finds a pending one, and waits until it is
-//! readable.
+//! Creates a recovery point for one etcd cluster, and waits until it is readable.
 
 use std::time::Duration;
 
@@ -67,24 +66,6 @@ impl CliSession {
         let ebs = EbsClient::new(self.sdk().await?);
         Box::pin(backup.wait_until_readable(&point, &ebs, &self.spinner)).await?;
         Ok(result.slot)
-    }
-
-    /// Waits until the newest recovery point is readable. Returns `false` if it is not pending.
-    pub(super) async fn await_pending_point(
-        &self,
-        cluster: &str,
-        etcd_cluster: &str,
-    ) -> Result<bool, OperationError> {
-        let (backup, scope) = self.backup_service(cluster, etcd_cluster).await?;
-        let Some(point) = backup.pending_point(scope).await? else {
-            return Ok(false);
-        };
-        let time = time_string(point.slot.time(), time::now());
-        self.spinner
-            .note(&format!("Waiting for the recovery point of {time}."));
-        let ebs = EbsClient::new(self.sdk().await?);
-        Box::pin(backup.wait_until_readable(&point, &ebs, &self.spinner)).await?;
-        Ok(true)
     }
 
     async fn backup_service(

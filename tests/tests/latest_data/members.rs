@@ -1,11 +1,12 @@
 //! Snapshot selection when a member has stopped or the etcd cluster was rolled back.
 
 use scenarios::DiskFixture;
+use scenarios::bucket::TestBucket;
 
 use super::*;
 use crate::export::{export_function, verified_event};
 
-const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
+pub(super) const STORE: &str = "s3://backups/{cluster}/{etcd_cluster}";
 
 impl LatestDataFixture<'_> {
     /// Seeds points in which member a has stopped. The snapshot of its idle volume completes first.
@@ -17,11 +18,12 @@ impl LatestDataFixture<'_> {
         self
     }
 
-    async fn create_store(&self) {
+    pub(super) async fn create_store(&self) -> TestBucket {
         let bucket = self.account.bucket("backups").await;
         let spec = r#"{"memberCount": 3, "etcdVersion": "3.7.1"}"#;
         let spec_file = format!("{CLUSTER}/main/control/etcd-cluster-spec");
         bucket.put(&spec_file, spec).await;
+        bucket
     }
 
     async fn export(&self, flags: &str) -> Value {
@@ -127,6 +129,29 @@ async fn export_and_objects_select_same_unverified_member() {
         fixture.export("--recovery-point latest").await["member"],
         "c"
     );
+}
+
+#[tokio::test]
+async fn export_takes_the_only_readable_member_only_on_request() {
+    let account = LocalAws::account();
+    let fixture = LatestDataFixture::with_three_members(&account).await;
+    let snapshots = fixture
+        .seed_point("11:37:40", &[STARTED, KILLED, KILLED])
+        .await;
+    for member in ["b", "c"] {
+        let fault = account.fail_next("ListSnapshotBlocks");
+        let fault = fault.on_snapshot(&snapshots[member]).always();
+        fault.with_error("AccessDeniedException", 403).await;
+    }
+    let bucket = fixture.create_store().await;
+    let control_files = bucket.keys().await;
+    let shell = fixture.shell.clone().env("STORE", STORE);
+
+    let failed = shell.run("export --etcd-cluster main").await;
+    assert_eq!(bucket.keys().await, control_files, "{failed:?}");
+
+    let exported = shell.run_shell(failed.next_command()).await;
+    assert_ne!(bucket.keys().await, control_files, "{exported:?}");
 }
 
 /// `verify` checks each snapshot as it completes, and an idle volume's snapshot completes first.

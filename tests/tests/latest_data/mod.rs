@@ -2,10 +2,12 @@
 //! cannot. The snapshots contain real etcd 3.6 and 3.7 files; see "Histories" in the fixtures'
 //! README.
 
+mod find;
 mod fresh;
 mod history;
 mod members;
 mod partial_results;
+mod replaced;
 
 use std::collections::BTreeMap;
 

@@ -22,12 +22,11 @@ async fn deleted_namespace_is_found_and_printed() {
             )
             .await;
     }
-    user.run("objects find --kind namespace --name payments")
+    // This fixture's objects were deleted before their namespace, so only the point has them.
+    let found = user
+        .run("objects find --kind namespace --name payments")
         .await;
-    let got = user
-        .shell
-        .run_shell(&user.find_suggestion("objects get"))
-        .await;
+    let got = user.shell.run_shell(found.next_command()).await;
     assert!(
         got.stdout.contains("kind: Deployment") && got.stdout.contains("kind: Namespace"),
         "{got:?}"

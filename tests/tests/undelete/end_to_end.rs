@@ -92,9 +92,12 @@ async fn finds_deletion_automatically_unless_over_one_day_old() {
 
     // The deletion started in one backup interval and finished in the next.
     account.freeze_clock(&after(140)).await;
-    ns.sh("etcd-backup undelete -n payments --yes").await;
+    assert!(account.writes().await.is_empty());
+    ns.with_current_disks(ns.sh("etcd-backup undelete -n payments --yes"))
+        .await;
     ns.assert_restored(&before, "").await;
 
+    account.clear_calls().await;
     let again = shell.run("undelete -n payments --dry-run").await;
     assert!(
         again.code == 0 && again.stdout.starts_with("Nothing to do"),

@@ -266,6 +266,31 @@ impl<'k> TestNamespace<'k> {
         result
     }
 
+    /// Runs a command. If it creates a recovery point, that gets the data that etcd has now.
+    async fn with_current_disks<T>(&self, command: impl Future<Output = T>) -> T {
+        let (account, disk) = (&self.account, self.cluster.volume().await);
+        account.keep_snapshots_pending().await;
+        let pending = async || {
+            let mut snapshots = account.snapshots().await;
+            snapshots.retain(|snapshot| snapshot.state == "pending");
+            snapshots
+        };
+        let complete = async {
+            loop {
+                for snapshot in pending().await {
+                    account.put_disk(&snapshot.id, &disk).await;
+                    let change = account.change_snapshots(&snapshot.id);
+                    change.state("completed").await;
+                }
+                tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+            }
+        };
+        tokio::select! {
+            output = command => output,
+            () = complete => unreachable!(),
+        }
+    }
+
     /// Sets the final phase of a Job's Pod as a kubelet would, and waits until the Job has
     /// finished.
     async fn finish_job(&self, name: &str, phase: &str) {

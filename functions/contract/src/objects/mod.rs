@@ -29,6 +29,20 @@ pub enum Response {
     Log(Log),
 }
 
+impl Response {
+    /// Returns the warnings for the operator.
+    #[must_use]
+    pub fn warnings(&self) -> &[Warning] {
+        match self {
+            Self::Get(result) => &result.warnings,
+            Self::Diff(result) => &result.warnings,
+            Self::Find(result) => &result.warnings,
+            Self::List(result) => &result.warnings,
+            Self::Log(result) => &result.warnings,
+        }
+    }
+}
+
 /// The snapshot that the objects were read from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

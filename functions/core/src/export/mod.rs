@@ -6,6 +6,7 @@
 
 mod eligibility;
 mod list;
+mod question;
 mod report;
 mod request;
 mod restore;
@@ -21,6 +22,7 @@ pub use etcd_backup_contract::export::{
     RestoreResponse, WatchResult, WatchedStore,
 };
 pub use list::list;
+pub use question::check_not_replaced;
 pub use report::{CompletedExport, report};
 pub use request::{
     ExportInvocation, ExportPolicy, ExportRequest, ExportSettings, StoreRestoreRequest,

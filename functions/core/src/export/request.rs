@@ -6,7 +6,7 @@ use etcd_backup_contract::fields::FieldName;
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
-use crate::model::ec2::fields::{self, parse_recovery_point, with_field_name};
+use crate::model::ec2::fields::{self, PointSelector, parse_recovery_point, with_field_name};
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
 use crate::model::ec2::slot::Slot;
@@ -74,6 +74,20 @@ pub struct ExportRequest {
     pub source: RequestedSnapshot,
     /// Whether a `degraded` snapshot may be exported.
     pub allow_degraded: bool,
+}
+
+impl ExportRequest {
+    /// Returns whether the request leaves the choice of the recovery point to the function.
+    #[must_use]
+    pub fn is_for_latest(&self) -> bool {
+        matches!(
+            self.source,
+            RequestedSnapshot::Point {
+                point: PointSelector::Latest,
+                ..
+            }
+        )
+    }
 }
 
 /// A request for etcd-manager to restore a backup.

@@ -1,33 +1,14 @@
 //! How long the CLI waits for the snapshots of a new recovery point.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use jiff::Timestamp;
-
-use crate::model::ec2::ids::SnapshotId;
-use crate::model::ec2::slot::Slot;
 use crate::model::raft::quorum;
-use crate::model::snapshot::{Snapshot, SnapshotState};
 
 /// Maximum wait for a fresh point. EBS usually copies an hour of changes within a few minutes.
 const MAX_WAIT_MINUTES: u64 = 30;
 /// How long to wait for the remaining snapshots once a quorum of the members' snapshots is
 /// readable. The remaining snapshots are needed only if the WALs in the readable ones have gaps.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_mins(2);
-
-/// Returns the newest point and its snapshots, if EBS is still copying one, and is not overdue.
-#[must_use]
-pub fn pending_point(listed: &[Snapshot], now: Timestamp) -> Option<(Slot, BTreeSet<SnapshotId>)> {
-    let mut backups: Vec<_> = listed.iter().filter_map(Snapshot::to_managed).collect();
-    let slot = backups.iter().map(|backup| backup.slot).max()?;
-    backups.retain(|backup| backup.slot == slot);
-    let is_pending = backups.iter().any(|backup| {
-        backup.state == SnapshotState::Pending
-            && backup.started + Duration::from_mins(MAX_WAIT_MINUTES) > now
-    });
-    is_pending.then(|| (slot, backups.into_iter().map(|backup| backup.id).collect()))
-}
 
 /// The progress of a fresh recovery point's snapshots.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -86,8 +67,8 @@ impl FreshWait {
                 PollDecision::Wait("EBS is copying the other members' snapshots".to_owned())
             }
             FreshPointStatus::NotReady(reason) if is_timed_out => PollDecision::GiveUp(format!(
-                "after {MAX_WAIT_MINUTES} minutes, {reason}. The recovery point is kept, so try \
-                 again later without --fresh"
+                "after {MAX_WAIT_MINUTES} minutes, {reason}. The recovery point is kept, and can \
+                 be read once it is complete"
             )),
             FreshPointStatus::NotReady(reason) => PollDecision::Wait(reason),
         }

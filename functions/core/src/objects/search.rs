@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::{Remedy, Step, Steps, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::objects::{Event, Mode, Named, Source};
+use etcd_backup_contract::objects::{Event, Mode, Named};
 use etcd_backup_contract::{field, text};
 use jiff::Timestamp;
 
@@ -56,48 +56,108 @@ pub fn not_found(
     Refusal::new(RefusalKind::NoSuchObject, message)
 }
 
-/// Returns the steps that retrieve the objects found by `find`. For a namespace or CRD, the steps
-/// also retrieve the namespace's contents or the CRD's custom resources, which are missing too.
+/// Suggests `find` for a `get` that has matched nothing, unless `find` cannot search for that.
 #[must_use]
-pub fn retrieval_steps(find: &Event, source: &Source, found: &[Named]) -> Steps {
-    let recovery_point = Some(source.recovery_point.to_string());
-    let get = Event {
-        mode: Some(Mode::Get),
-        recovery_point,
-        before: None,
-        ..find.clone()
+pub fn suggest_find(get: &Event) -> Option<Text> {
+    let mut find = Event {
+        mode: Some(Mode::Find),
+        cluster: Some(get.cluster.clone()?),
+        recovery_point: None,
+        snapshot: None,
+        as_of: None,
+        revision: None,
+        secrets: None,
+        as_stored: None,
+        ..get.clone()
     };
-    let get_all = Event {
+    if find.name.is_none() && find.selector.is_none() {
+        // Without a name, only a whole namespace can be found.
+        if find.kind.is_some() {
+            return None;
+        }
+        find.name = Some(find.namespace.take()?);
+        find.kind = Some("namespace".to_owned());
+    }
+    Some(text![
+        "the object may have been deleted. To find its last state, ",
+        Remedy::send(find)
+    ])
+}
+
+/// Selects the state just before a deletion in the history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LastState {
+    /// The last revision before the deletion.
+    Revision(i64),
+    /// The time of the deletion, because a later etcd may have reused its revision.
+    Time(Timestamp),
+}
+
+/// Returns the steps that retrieve the objects that `find` has found in `point`: in their last
+/// state if the history has that, or else from the point. For a namespace or CRD, the steps also
+/// retrieve the namespace's contents or the CRD's custom resources, which are missing too.
+#[must_use]
+pub fn retrieval_steps(
+    find: &Event,
+    point: Timestamp,
+    last_state: Option<LastState>,
+    found: &[Named],
+) -> Steps {
+    let step = |subject: &str, selection: &Event, state: Option<LastState>| {
+        let mut get = Event {
+            mode: Some(Mode::Get),
+            before: None,
+            ..selection.clone()
+        };
+        match state {
+            None => get.recovery_point = Some(point.to_string()),
+            Some(LastState::Revision(revision)) => get.revision = u64::try_from(revision).ok(),
+            Some(LastState::Time(time)) => get.as_of = Some(time.to_string()),
+        }
+        let origin = match state {
+            None => "that recovery point",
+            Some(_) => "just before the deletion",
+        };
+        Step::new(text!["To get {subject} from {origin}, ", Remedy::send(get)])
+    };
+    let contents_steps = |subject: &str, selection: &Event| {
+        let mut steps = vec![step(subject, selection, last_state)];
+        if last_state.is_some() {
+            steps.push(step(
+                "objects that were deleted before it,",
+                selection,
+                None,
+            ));
+        }
+        steps
+    };
+    let all = Event {
         namespace: None,
         namespaces: None,
         kind: None,
         name: None,
         selector: None,
-        ..get.clone()
+        ..find.clone()
     };
     let mut steps = Vec::new();
     for namespace in found.iter().filter(|object| object.is_namespace()) {
-        let event = Event {
+        let selection = Event {
             namespace: Some(namespace.name.clone()),
-            ..get_all.clone()
+            ..all.clone()
         };
-        steps.push(retrieval_step("the namespace and its contents", event));
+        steps.extend(contents_steps("the namespace and its objects", &selection));
     }
     if !found.iter().all(Named::is_namespace) {
-        steps.push(retrieval_step("it", get));
+        steps.push(step("it", find, last_state));
     }
     for definition in found.iter().filter(|object| is_crd(object)) {
-        let event = Event {
+        let selection = Event {
             kind: Some(definition.name.clone()),
-            ..get_all.clone()
+            ..all.clone()
         };
-        steps.push(retrieval_step("this CRD's objects", event));
+        steps.extend(contents_steps("this CRD's objects", &selection));
     }
     steps.into_iter().collect()
-}
-
-fn retrieval_step(subject: &str, event: Event) -> Step {
-    Step::new(text!["To get {subject}, ", Remedy::send(event)])
 }
 
 /// Returns whether the object is a `CustomResourceDefinition`.

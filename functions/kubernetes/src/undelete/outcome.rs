@@ -66,6 +66,8 @@ pub(crate) enum UndeleteSkipReason {
     SnapshotDataMissing,
     #[error("it was deleted after the time range being reverted")]
     DeletedLater,
+    #[error("an earlier run began to revert another deletion of it, and did not finish")]
+    Unfinished,
     #[error(
         "its deletion was expected churn, or started before the time range. To restore it, select \
          it with --name"
@@ -89,6 +91,7 @@ impl UndeleteSkipReason {
             Self::ExemptChange => Some(UndeleteWarning::ExemptChange),
             Self::CreatedInRange(Some(_)) => Some(UndeleteWarning::CreatedInRange),
             Self::DeletedLater => Some(UndeleteWarning::DeletedLater),
+            Self::Unfinished => Some(UndeleteWarning::LeftByEarlierRun),
             Self::SnapshotDataMissing => Some(UndeleteWarning::SnapshotDataMissing),
             _ => None,
         }
@@ -257,6 +260,11 @@ pub(crate) enum UndeleteWarning {
     ExemptChange,
     #[error("these objects were deleted after the time range, so they stay deleted")]
     DeletedLater,
+    #[error(
+        "an earlier run for another deletion left these objects unfinished. To finish them, revert \
+         that deletion with the command that `objects log` shows"
+    )]
+    LeftByEarlierRun,
     #[error("these claims get new, empty volumes, because their old ones had the Delete policy")]
     NewVolume,
     #[error("these claims stay Pending, because other claims have taken their volumes")]

@@ -3,9 +3,25 @@
 use etcd_backup_contract::humanize::count;
 use etcd_backup_contract::objects::Response;
 use etcd_backup_contract::summary::Summary;
+use etcd_backup_contract::warning::WarningType;
 
 pub(crate) fn summarize(response: &Response) -> Summary {
-    Summary::new(match response {
+    let result = describe(response);
+    let mut warnings = response.warnings().iter();
+    match warnings.find(|warning| warning.kind == WarningType::DataReplaced) {
+        Some(replaced) => {
+            let replaced = replaced.message.as_str();
+            Summary::new(result).with_sentence(&format!("However, {replaced}."))
+        }
+        None => Summary::new(result),
+    }
+}
+
+fn describe(response: &Response) -> String {
+    match response {
+        Response::Get(result) if result.list.items.is_empty() => {
+            "`list` has 0 objects. The `find` mode searches for a deleted one.".to_owned()
+        }
         Response::Get(result) => {
             format!("`list` has {}.", count(result.list.items.len(), "object"))
         }
@@ -16,7 +32,7 @@ pub(crate) fn summarize(response: &Response) -> Summary {
             differences.changed.len()
         ),
         Response::Find(found) => format!(
-            "Found {} in recovery point {}.",
+            "Found {} in recovery point {}. `next_steps` has the event for the last state.",
             count(found.objects.len(), "object"),
             found.source.recovery_point
         ),
@@ -30,5 +46,5 @@ pub(crate) fn summarize(response: &Response) -> Summary {
             count(log.changes.len(), "change"),
             count(log.gaps.len(), "gap")
         ),
-    })
+    }
 }

@@ -11,7 +11,7 @@ use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::snapshot::{Snapshot, SnapshotState};
 use etcd_backup_core::model::snapshot_selection::{ListedSnapshots, ReadCandidate, ReadablePoints};
-use etcd_backup_core::objects::{FreshPointStatus, FreshWait, PollDecision, pending_point};
+use etcd_backup_core::objects::{FreshPointStatus, FreshWait, PollDecision};
 use tokio::time::{Instant, sleep};
 
 use super::BackupService;
@@ -35,20 +35,6 @@ pub struct NewPoint {
 }
 
 impl BackupService {
-    /// Returns the scope's newest point, if it is worth waiting for.
-    pub async fn pending_point(&self, scope: Scope) -> Result<Option<NewPoint>, OperationError> {
-        let permit = self.ec2.permit().await;
-        let listing = self.ec2.backup_snapshots(&scope, &permit).await;
-        let (listed, _): (Vec<Snapshot>, _) = listing
-            .map_err(|error| OperationError::failed(FailureKind::ObjectsNotRead, error.message))?;
-        let pending = pending_point(&listed, self.ec2.now());
-        Ok(pending.map(|(slot, snapshots)| NewPoint {
-            scope,
-            slot,
-            snapshots,
-        }))
-    }
-
     /// Waits until the point has snapshots that are eligible for reading and EBS can list their
     /// blocks.
     pub async fn wait_until_readable(

@@ -10,7 +10,8 @@ use etcd_backup_contract::nothing::NothingResult;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::WarningType;
 use etcd_backup_core::export::{
-    ExportRequest, ExportResult, PointSelector, is_already_exported, is_member_specific,
+    ExportRequest, ExportResult, PointSelector, check_not_replaced, is_already_exported,
+    is_member_specific,
 };
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
 use etcd_backup_core::model::ec2::slot::Slot;
@@ -36,11 +37,12 @@ impl ExportService {
         let clusters = &self.config.settings.clusters;
         let select =
             |cache: &ReadCache| select_snapshots(observed, &request.source, clusters, cache);
-        self.export_best(select, request, run).await
+        self.export_best(observed, select, request, run).await
     }
 
     async fn export_best(
         &self,
+        observed: &ListedSnapshots,
         select: impl Fn(&ReadCache) -> Result<ReadSelection, SelectionError<Refusal>>,
         request: &ExportRequest,
         run: RunContext<'_>,
@@ -58,6 +60,15 @@ impl ExportService {
         let mut first_refusal = None;
         loop {
             let best = selection.best().clone();
+            check_not_replaced(observed, request, best.slot)?;
+            if request.is_for_latest()
+                && let Some(failure) = selector.failed_read()
+            {
+                return Err(ExportError::NotCompared {
+                    reason: failure.reason.clone(),
+                    selected: best.slot,
+                });
+            }
             let etcd_cluster = &best.member_ref.etcd_cluster;
             let mut warnings = [selection.warnings.clone(), skipped.clone()].concat();
             for issue in selection.caveats() {
@@ -135,7 +146,7 @@ impl ExportService {
             allow_degraded: false,
         };
         let select = |cache: &ReadCache| points.select_up_to_date(slot, cache);
-        match self.export_best(select, &request, run).await {
+        match self.export_best(observed, select, &request, run).await {
             Ok(result) => Ok(Response::Export(Box::new(result))),
             Err(ExportError::Refused(refusal)) if refusal.kind == RefusalKind::AlreadyExported => {
                 nothing(refusal.message)

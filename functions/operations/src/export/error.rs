@@ -1,9 +1,10 @@
 //! Export errors and their remedies.
 
-use etcd_backup_contract::advice::Remedy;
+use etcd_backup_contract::advice::{Remedy, field_value};
 use etcd_backup_contract::error::{FailureKind, Refusal, RefusalKind};
 use etcd_backup_contract::export::{IncompleteResult, Outcome};
-use etcd_backup_contract::text;
+use etcd_backup_contract::{field, text};
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_etcd::BlockSourceError;
 use etcd_backup_etcd::files::DataError;
 use serde_json::json;
@@ -21,6 +22,8 @@ pub(crate) enum ExportError {
     /// The run failed, and will keep failing until an operator fixes the cause. No backup or
     /// command was written.
     Denied(String),
+    /// A failed read has left it unknown whether the selected point and member have the latest data.
+    NotCompared { reason: String, selected: Slot },
     /// The last response was lost, so the backup or the command may exist.
     Unknown(String),
     /// Writing the command failed with an unknown outcome. The command may exist, or etcd-manager
@@ -98,6 +101,16 @@ impl From<ExportError> for OperationError {
                     Remedy::again()
                 ]
             }
+            ExportError::NotCompared { reason, selected } => text![
+                "{reason}; it is not known which snapshot has the latest data, so no backup or \
+                 command was written. If the cause is temporary or fixed, ",
+                Remedy::again(),
+                ". To export data that may be older, ",
+                Remedy::Again(field_value(
+                    field!(export.recovery_point),
+                    selected.to_string()
+                ))
+            ],
             ExportError::Unknown(reason) => {
                 text![
                     "{reason}; it is not known whether anything was written. ",

@@ -3,17 +3,17 @@
 
 use std::sync::Arc;
 
-use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::advice::{Remedy, Text, field_value};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::objects::{Moment, Source};
-use etcd_backup_contract::text;
+use etcd_backup_contract::objects::{Mode, Moment, Source};
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::{field, text};
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::snapshot_selection::{
-    ListedSnapshots, ReadCache, ReadCandidate, ReadSelection, ReadablePoints, RequestedSnapshot,
-    SelectionError, select_snapshots,
+    ListedSnapshots, ReadCache, ReadCandidate, ReadSelection, ReadablePoints, ReplacedData,
+    RequestedSnapshot, SelectionError, select_snapshots,
 };
 use etcd_backup_core::objects::{PointSelector, not_found, verdict_warning, wal_tail_warning};
 use etcd_backup_etcd::history::History;
@@ -105,6 +105,9 @@ pub struct ObjectReader<'a> {
     pub wanted: &'a ObjectFilter,
     /// Whether to suggest `--fresh` to the caller.
     pub can_suggest_fresh: bool,
+    /// A point that was just taken to get etcd's last state. If set, the history must reach that
+    /// point, and no snapshot is skipped because of a failed call.
+    pub fresh_point: Option<Timestamp>,
     /// Only recovery points before this time are read.
     pub before: Option<Timestamp>,
     /// Access to snapshots, or `None` if all databases are supplied as files.
@@ -112,12 +115,12 @@ pub struct ObjectReader<'a> {
 }
 
 impl ObjectReader<'_> {
-    /// Reads the supplied file, or else the first snapshot whose index satisfies the predicate.
+    /// Reads the supplied file, or else the selected snapshot. `find` reads on until it has a match.
     pub async fn read(
         &self,
         file: Option<OpenedDatabase>,
         which: Option<RequestedSnapshot>,
-        is_match: fn(&ObjectIndex) -> bool,
+        mode: Mode,
     ) -> Result<IndexedObjects, ObjectsError> {
         if let Some(file) = file {
             return self.read_file(file).await;
@@ -132,7 +135,7 @@ impl ObjectReader<'_> {
             ..
         } = &which
         {
-            Box::pin(self.search(aws, &observed, etcd_cluster, is_match)).await?
+            Box::pin(self.search(aws, &observed, etcd_cluster, mode)).await?
         } else {
             let select =
                 |cache: &ReadCache| select_snapshots(&observed, &which, &config.clusters, cache);
@@ -151,13 +154,13 @@ impl ObjectReader<'_> {
         }
     }
 
-    /// Reads recovery points, latest data first, until one satisfies the predicate.
+    /// Reads recovery points, latest data first, until one has what the mode needs.
     async fn search(
         &self,
         aws: SnapshotAccess<'_>,
         observed: &ListedSnapshots,
         etcd_cluster: &EtcdClusterId,
-        is_match: fn(&ObjectIndex) -> bool,
+        mode: Mode,
     ) -> Result<Result<IndexedObjects, Refusal>, ObjectsError> {
         let points = ReadablePoints::from_listing(observed, etcd_cluster);
         let mut selector = aws.selector();
@@ -169,7 +172,13 @@ impl ObjectReader<'_> {
             };
             let select = |cache: &ReadCache| points.select_latest(is_eligible, None, cache);
             match self.read_best(aws, &mut selector, select).await {
-                Ok(Ok((read, _))) if is_match(&read.index) => return Ok(Ok(read)),
+                Ok(Ok((mut read, _))) if mode != Mode::Find || read.index.has_live_object() => {
+                    let slot = read.source.as_ref().map(|it| Slot::at(it.recovery_point));
+                    if let Some(replaced) = slot.and_then(|slot| points.replaced_data(slot)) {
+                        read.warnings.insert(0, replaced_warning(&replaced, mode));
+                    }
+                    return Ok(Ok(read));
+                }
                 Ok(Ok((read, _))) => {
                     searched.extend(read.source.map(|source| source.recovery_point));
                 }
@@ -319,6 +328,18 @@ impl ObjectReader<'_> {
         let snapshot = snapshot.clone();
         Ok((read, DownloadedDatabase { snapshot, db }))
     }
+}
+
+/// Warns that the latest point holds a new etcd, and offers the earlier data if the mode can read a
+/// single point.
+fn replaced_warning(replaced: &ReplacedData, mode: Mode) -> Warning {
+    let mut warning = replaced.warning();
+    if matches!(mode, Mode::Get | Mode::List) {
+        let earlier = field_value(field!(objects.recovery_point), replaced.before.to_string());
+        let remedy = text![". To read that data, ", Remedy::Again(earlier)];
+        warning.message.push(remedy);
+    }
+    warning
 }
 
 pub(super) fn candidate_source(candidate: &ReadCandidate) -> Source {

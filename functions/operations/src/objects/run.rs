@@ -6,12 +6,13 @@ use etcd_backup_contract::objects::{
     Differences, Event, FoundAt, Inventory, List, Log, Mode, Moment, Named,
     Objects as ObjectsResult, Response, Source,
 };
-use etcd_backup_contract::warning::Warning;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, text};
 use etcd_backup_core::model::ec2::scope::ClusterSet;
-use etcd_backup_core::objects::{FileInputs, ObjectsRequest, retrieval_steps};
+use etcd_backup_core::model::snapshot_selection::RequestedSnapshot;
+use etcd_backup_core::objects::{FileInputs, ObjectsRequest, retrieval_steps, suggest_find};
 use etcd_backup_kubernetes::{
-    DiffDetail, Exclusion, GetOptions, JsonObject, ObjectDigests, ObjectFilter, ObjectIndex, diff,
+    DiffDetail, Exclusion, GetOptions, JsonObject, ObjectDigests, ObjectFilter, diff,
 };
 use serde_json::json;
 
@@ -127,9 +128,24 @@ pub enum ObjectsOutput {
 pub struct MatchedObjects {
     indexed: IndexedObjects,
     form: GetOptions,
+    /// What to try if nothing matches.
+    hint: Option<Warning>,
 }
 
 impl MatchedObjects {
+    fn new(indexed: IndexedObjects, event: &Event) -> Self {
+        let is_missing = indexed.source.is_some() && !indexed.index.has_live_object();
+        let hint = suggest_find(event).filter(|_| is_missing);
+        Self {
+            indexed,
+            form: GetOptions {
+                secrets: event.secrets == Some(true),
+                as_stored: event.as_stored == Some(true),
+            },
+            hint: hint.map(|hint| Warning::new(WarningType::ObjectsLeftOut, hint)),
+        }
+    }
+
     /// Returns the source snapshot, or `None` for a file.
     pub fn source(&self) -> Option<&Source> {
         self.indexed.source.as_ref()
@@ -149,6 +165,7 @@ impl MatchedObjects {
         Ok([
             self.indexed.warnings.clone(),
             self.indexed.index.get(self.form, callback)?,
+            Vec::from_iter(self.hint.clone()),
         ]
         .concat())
     }
@@ -258,6 +275,7 @@ impl ObjectsQuery {
         let reader = ObjectReader {
             wanted: &wanted,
             can_suggest_fresh,
+            fresh_point: None,
             before: request.before,
             aws,
         };
@@ -274,11 +292,6 @@ impl ObjectsQuery {
             return Ok(ObjectsOutput::Complete(Response::Log(log)));
         }
 
-        let is_match = if request.mode == Mode::Find {
-            ObjectIndex::has_live_object
-        } else {
-            |_: &ObjectIndex| true
-        };
         let read = async |file: Option<OpenedDatabase>, which, moment| match moment {
             Some(moment) => {
                 let cursor = reader
@@ -286,9 +299,9 @@ impl ObjectsQuery {
                     .await?;
                 Box::pin(cursor.read_at(moment)).await
             }
-            None => reader.read(file, which, is_match).await,
+            None => reader.read(file, which, request.mode).await,
         };
-        let mut first = read(inputs.from.clone(), request.from, request.as_of).await?;
+        let mut first = read(inputs.from.clone(), request.from.clone(), request.as_of).await?;
         first.warnings.extend(first.index.exclusion_warnings());
         Ok(match request.mode {
             Mode::List | Mode::Log => ObjectsOutput::Complete(Response::List(list_response(first))),
@@ -322,16 +335,12 @@ impl ObjectsQuery {
                     let warning = run_blocking(move || checksum_warning(&file)).await?;
                     first.warnings.extend(warning);
                 }
-                let form = GetOptions {
-                    secrets: event.secrets == Some(true),
-                    as_stored: event.as_stored == Some(true),
-                };
-                ObjectsOutput::Objects(Box::new(MatchedObjects {
-                    indexed: first,
-                    form,
-                }))
+                ObjectsOutput::Objects(Box::new(MatchedObjects::new(first, &event)))
             }
-            Mode::Find => ObjectsOutput::Complete(Response::Find(find_response(first, &event)?)),
+            Mode::Find => {
+                let found = Box::pin(find_response(first, &event, &reader, request.from)).await?;
+                ObjectsOutput::Complete(Response::Find(found))
+            }
         })
     }
 }
@@ -365,17 +374,42 @@ fn list_response(indexed: IndexedObjects) -> Inventory {
     }
 }
 
-fn find_response(indexed: IndexedObjects, event: &Event) -> Result<FoundAt, Refusal> {
-    let source: Source = indexed
-        .source
-        .ok_or_else(|| Refusal::invalid("cluster: is missing"))?;
+/// Builds the response to `find`. The objects may have changed between the point that has them and
+/// their deletion, so its steps lead into the history after that point.
+async fn find_response(
+    indexed: IndexedObjects,
+    event: &Event,
+    reader: &ObjectReader<'_>,
+    which: Option<RequestedSnapshot>,
+) -> Result<FoundAt, ObjectsError> {
+    let (Some(source), Some(taken)) = (indexed.source, indexed.snapshot_time) else {
+        return Err(Refusal::invalid("cluster: is missing").into());
+    };
     let heads = indexed.index.headers().into_iter();
     let objects: Vec<Named> = heads.map(|head| head.identity.into()).collect();
+    let revision = indexed.index.revision();
+    drop(indexed.index);
+
+    let mut warnings = indexed.warnings;
+    let mut last_state = None;
+    // Whoever sets `before` wants an earlier state than the last.
+    if reader.before.is_none() {
+        let mut history = reader.open_history(None, None, which).await?;
+        if history.skip_to_period_after(taken) {
+            match history.state_before_deletion(&objects, revision).await? {
+                Ok(state) => last_state = Some(state),
+                Err(reason) => warnings.push(incomplete_warning(text![
+                    "changes after that recovery point may be missing, because ",
+                    reason
+                ])),
+            }
+        }
+    }
     Ok(FoundAt {
-        next_steps: retrieval_steps(event, &source, &objects),
+        next_steps: retrieval_steps(event, source.recovery_point, last_state, &objects),
         source,
         objects,
-        warnings: indexed.warnings,
+        warnings,
     })
 }
 

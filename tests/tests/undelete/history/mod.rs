@@ -10,6 +10,7 @@ mod end_to_end;
 mod fields;
 mod fixture;
 mod incidents;
+mod last_state;
 mod limits;
 mod point_in_time;
 mod reverts;

@@ -8,6 +8,7 @@ mod members;
 mod outcome;
 mod points;
 mod read_cache;
+mod replaced;
 #[cfg(test)]
 pub(crate) mod tests;
 mod timeline;
@@ -26,6 +27,7 @@ use self::members::ReadableSnapshot;
 pub use self::outcome::{ReadCandidate, ReadSelection, SelectionError, skipped_point_message};
 pub use self::points::{PointDate, ReadablePoints};
 pub use self::read_cache::{ReadCache, ReadCacheEntry};
+pub use self::replaced::ReplacedData;
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::ids::{EtcdClusterId, Member, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};

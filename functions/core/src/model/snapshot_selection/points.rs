@@ -12,10 +12,12 @@ use super::ListedSnapshots;
 use super::members::{ClassifiedMembers, MemberExclusion, ReadableSnapshot};
 use super::outcome::{ReadCandidate, ReadSelection, SelectionError};
 use super::read_cache::{ReadCache, ReadCacheEntry};
+use super::replaced::ReplacedData;
 use super::timeline::{RestoreDetector, is_conclusive, staleness_reason};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::classified::ClassifiedSnapshots;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 
@@ -24,6 +26,7 @@ pub struct ReadablePoints {
     etcd_cluster: EtcdClusterId,
     observed: ListedSnapshots,
     newest_first: Vec<DatedPoint>,
+    lineage: Lineage,
     /// Warnings about snapshots that belong to no recovery point.
     warnings: Vec<Warning>,
 }
@@ -62,9 +65,11 @@ impl ReadablePoints {
         let snapshots: ClassifiedSnapshots = observed.snapshots.iter().collect();
         let records = snapshots.recoveries.clone();
         let (trusted, untrusted_warnings) = snapshots.into_trusted(|other| other == etcd_cluster);
-        let mut oldest_first = group_points(trusted)
+        let by_slot = group_points(trusted)
             .remove(etcd_cluster)
             .unwrap_or_default();
+        let lineage = Lineage::without_volumes(&by_slot, LineageSources::new(&[], &records, &[]));
+        let mut oldest_first = by_slot;
         oldest_first.sort_by_cached_key(|point| (start_times(point).into_iter().max(), point.slot));
 
         let mut points = Vec::new();
@@ -90,6 +95,7 @@ impl ReadablePoints {
             etcd_cluster: etcd_cluster.clone(),
             observed: observed.clone(),
             newest_first: points,
+            lineage,
             warnings: [observed.parse_warnings.clone(), untrusted_warnings].concat(),
         }
     }
@@ -97,6 +103,17 @@ impl ReadablePoints {
     /// Returns the dates of all points, newest first.
     pub fn dates(&self) -> impl Iterator<Item = PointDate> {
         self.newest_first.iter().map(|point| point.date)
+    }
+
+    /// Returns the replacement that brought in this point's etcd, unless it was accepted.
+    #[must_use]
+    pub fn replaced_data(&self, slot: Slot) -> Option<ReplacedData> {
+        let replacement = self.lineage.replacement(Some(slot))?;
+        (!replacement.is_accepted).then(|| ReplacedData {
+            etcd_cluster: self.etcd_cluster.clone(),
+            before: replacement.before,
+            after: replacement.after,
+        })
     }
 
     /// Returns a point's snapshots that look readable from the EC2 listing alone. They may be

@@ -50,12 +50,15 @@ pub(super) fn classify(
     if catalog[id].is_excluded() {
         return skipped(UndeleteSkipReason::Excluded);
     }
-    if lookup
-        .live_metadata(id)?
-        .is_some_and(|live| !live.is_terminating)
+    if let Some(live) = lookup.live_metadata(id)?
+        && !live.is_terminating
     {
         if effect == Some(ObjectImpact::Changed) || range.is_open_ended || is_scaled(catalog, id) {
             return Ok(RangeMembership::Inside);
+        }
+        // Only the history before its deletion has this object's owners and field managers.
+        if live.is_being_created() {
+            return skipped(UndeleteSkipReason::Unfinished);
         }
         if catalog
             .changes(id)

@@ -6,6 +6,7 @@ use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::objects::Moment;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::snapshot_selection::{self, RequestedSnapshot};
 use etcd_backup_core::objects::not_found;
 use etcd_backup_kubernetes::ObjectFilter;
@@ -13,7 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::files;
 use super::period::HistoryPeriod;
-use super::points::PointCursor;
+use super::points::{PointCursor, unusable_fresh_point};
 use crate::blocks::run_blocking;
 use crate::objects::error::ObjectsError;
 use crate::objects::input::OpenedDatabase;
@@ -74,10 +75,12 @@ impl<'a> ObjectReader<'a> {
         };
         let ec2 = &aws.objects.ec2;
         let observed = observe(ec2, &which).await?;
-        match PointCursor::new(
-            snapshot_selection::ReadablePoints::from_listing(&observed, etcd_cluster),
-            aws,
-        ) {
+        let listed = snapshot_selection::ReadablePoints::from_listing(&observed, etcd_cluster);
+        let fresh = self.fresh_point.map(Slot::at);
+        if let Some(Err(refusal)) = fresh.map(|slot| listed.listed_candidates(slot)) {
+            return Err(unusable_fresh_point(&refusal.message));
+        }
+        match PointCursor::new(listed, fresh, aws) {
             Ok(points) => Ok(points),
             Err(skipped) => {
                 let refusal = not_found(etcd_cluster, None, 0, &skipped);

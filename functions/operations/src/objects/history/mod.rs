@@ -5,6 +5,7 @@ mod bounds;
 mod cursor;
 mod estimate;
 mod files;
+mod last_state;
 mod log;
 mod partial_log;
 mod period;

@@ -1,8 +1,10 @@
 //! Iterates backward through recovery points, reading the history period that ends at each.
 
+use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::snapshot_selection::{
     self, PointDate, ReadCache, ReadSelection, skipped_point_message,
 };
@@ -11,7 +13,7 @@ use jiff::Timestamp;
 
 use super::estimate::DownloadEstimate;
 use super::period::{HistoryPeriod, PeriodStart};
-use super::snapshots::{PeriodReader, PeriodReplayError};
+use super::snapshots::{InaccessiblePolicy, PeriodReader, PeriodReplayError};
 use crate::objects::error::ObjectsError;
 use crate::objects::reader::{IndexedObjects, ObjectReader, SnapshotAccess, incomplete_warning};
 use crate::selection::SelectionDriver;
@@ -33,12 +35,16 @@ pub(super) struct PointCursor<'a> {
     pub(super) inaccessible: Option<Warning>,
     /// Whether anything was read.
     has_read: bool,
+    /// The point that the history must reach, until a period has been read.
+    fresh: Option<Slot>,
 }
 
 impl<'a> PointCursor<'a> {
-    /// Creates a cursor. If no recovery point is readable, returns the refusal for each.
+    /// Creates a cursor. If no recovery point is readable, returns the refusal for each. With a
+    /// `fresh` point, it fails where it would otherwise go on with older data.
     pub(super) fn new(
         listed: snapshot_selection::ReadablePoints,
+        fresh: Option<Slot>,
         aws: SnapshotAccess<'a>,
     ) -> Result<Self, Vec<Refusal>> {
         let mut usable = Vec::new();
@@ -53,8 +59,12 @@ impl<'a> PointCursor<'a> {
         if usable.is_empty() {
             return Err(skipped);
         }
+        let policy = match fresh {
+            Some(_) => InaccessiblePolicy::Fail,
+            None => InaccessiblePolicy::Skip,
+        };
         Ok(Self {
-            snapshots: PeriodReader::new(aws),
+            snapshots: PeriodReader::new(aws, policy),
             selector: aws.selector(),
             listed,
             usable,
@@ -63,6 +73,7 @@ impl<'a> PointCursor<'a> {
             skipped,
             inaccessible: None,
             has_read: false,
+            fresh,
         })
     }
 
@@ -108,7 +119,7 @@ impl<'a> PointCursor<'a> {
         let mut last = self.next;
         let mut newer = None;
         for index in self.next.. {
-            let Some((date, selection)) = self.select_point(index).await else {
+            let Some((date, selection)) = self.select_point(index).await? else {
                 break;
             };
             let is_before_restore = date.restore_count != self.usable[self.next].restore_count;
@@ -149,7 +160,7 @@ impl<'a> PointCursor<'a> {
 
     pub(super) async fn next_period(&mut self) -> Result<Option<HistoryPeriod>, ObjectsError> {
         let previous = self.previous.take();
-        while let Some((date, selection)) = self.select_point(self.next).await {
+        while let Some((date, selection)) = self.select_point(self.next).await? {
             self.next += 1;
             let mut period = match Box::pin(self.read_period_ending_at(date, &selection)).await {
                 Ok(period) => period,
@@ -183,7 +194,8 @@ impl<'a> PointCursor<'a> {
                     .warnings
                     .extend(caveats.into_iter().map(incomplete_warning));
             }
-            period.warnings.extend(self.record_read());
+            period.warnings.extend(self.record_read(date));
+            self.fresh = None;
             if period.start == PeriodStart::Contiguous {
                 self.previous = Some(period.clone());
             }
@@ -208,7 +220,7 @@ impl<'a> PointCursor<'a> {
         reader: &ObjectReader<'_>,
     ) -> Result<Option<IndexedObjects>, ObjectsError> {
         self.previous = None;
-        while let Some((date, _)) = self.select_point(self.next).await {
+        while let Some((date, _)) = self.select_point(self.next).await? {
             let listed = &self.listed;
             let select =
                 |cache: &ReadCache| listed.select_latest(|slot| slot == date.slot, None, cache);
@@ -216,7 +228,7 @@ impl<'a> PointCursor<'a> {
             match reader.read_best(aws, &mut self.selector, select).await {
                 Ok(Ok((mut read, downloaded))) => {
                     self.snapshots.downloaded = Some(downloaded);
-                    read.warnings.extend(self.record_read());
+                    read.warnings.extend(self.record_read(date));
                     return Ok(Some(read));
                 }
                 // No member of this point is readable. The selector has recorded that, so the next
@@ -233,19 +245,35 @@ impl<'a> PointCursor<'a> {
 
     /// Selects the first recovery point at or after this index that has a readable member, removing
     /// those that have none.
-    async fn select_point(&mut self, index: usize) -> Option<(PointDate, ReadSelection)> {
-        loop {
-            let date = *self.usable.get(index)?;
+    async fn select_point(
+        &mut self,
+        index: usize,
+    ) -> Result<Option<(PointDate, ReadSelection)>, ObjectsError> {
+        while let Some(&date) = self.usable.get(index) {
             let listed = &self.listed;
             let select =
                 |cache: &ReadCache| listed.select_latest(|slot| slot == date.slot, None, cache);
-            match Box::pin(self.selector.select(select)).await {
-                Ok(selection) => return Some((date, selection)),
+            let selected = Box::pin(self.selector.select(select)).await;
+            if let Some(failure) = self.selector.failed_read()
+                && !self.may_skip_failures()
+            {
+                return Err(failure.clone().into());
+            }
+            let doubt = match &selected {
+                Ok(selection) => selection.caveat.as_ref(),
+                Err(refusals) => refusals.first().map(|refusal| &refusal.message),
+            };
+            if let Some(doubt) = doubt.filter(|_| self.fresh == Some(date.slot)) {
+                return Err(unusable_fresh_point(doubt));
+            }
+            match selected {
+                Ok(selection) => return Ok(Some((date, selection))),
                 Err(refusals) if index == 0 => self.skipped.extend(refusals),
                 Err(_) => {}
             }
             self.usable.remove(index);
         }
+        Ok(None)
     }
 
     /// Reads the period that ends at this recovery point. The cursor must already be at the next
@@ -256,7 +284,7 @@ impl<'a> PointCursor<'a> {
         later: &ReadSelection,
     ) -> Result<HistoryPeriod, ObjectsError> {
         let mut start = PeriodStart::Oldest;
-        while let Some((earlier_date, earlier)) = self.select_point(self.next).await {
+        while let Some((earlier_date, earlier)) = self.select_point(self.next).await? {
             let gap = |reason: String, may_be_restore| PeriodStart::Gap {
                 from: Some(earlier_date.started),
                 reason,
@@ -344,13 +372,20 @@ impl<'a> PointCursor<'a> {
     /// key is denied. Any other error is fatal.
     fn skip_on_error(&mut self, date: PointDate, error: ObjectsError) -> Result<(), ObjectsError> {
         match error {
+            ObjectsError::Refused(refusal) if self.fresh == Some(date.slot) => {
+                return Err(unusable_fresh_point(&refusal.message));
+            }
             ObjectsError::Refused(refusal) => self.skipped.push(refusal),
-            ObjectsError::Inaccessible(reason) if self.has_read => {
+            ObjectsError::Inaccessible(reason) if self.has_read && self.may_skip_failures() => {
                 self.record_inaccessible(date, &reason);
             }
             error => return Err(error),
         }
         Ok(())
+    }
+
+    fn may_skip_failures(&self) -> bool {
+        self.snapshots.policy == InaccessiblePolicy::Skip
     }
 
     fn record_inaccessible(&mut self, date: PointDate, reason: &str) {
@@ -361,11 +396,15 @@ impl<'a> PointCursor<'a> {
         self.inaccessible.get_or_insert(warning);
     }
 
-    /// Records a successful read, and returns the warnings about skipped newer points.
-    fn record_read(&mut self) -> Vec<Warning> {
+    /// Records a successful read, and returns the warnings about replaced data and skipped newer
+    /// points.
+    fn record_read(&mut self, date: PointDate) -> Vec<Warning> {
         self.has_read = true;
         let skipped = self.skipped.iter().map(skipped_point_message);
-        skipped.map(incomplete_warning).collect()
+        let replaced = self.listed.replaced_data(date.slot);
+        let mut warnings = Vec::from_iter(replaced.map(|replaced| replaced.warning()));
+        warnings.extend(skipped.map(incomplete_warning));
+        warnings
     }
 
     /// Ends the iteration. If no recovery point could be read, returns the last one's error.
@@ -375,4 +414,10 @@ impl<'a> PointCursor<'a> {
             _ => Ok(None),
         }
     }
+}
+
+/// The error for a point that was just taken, but may not have etcd's last state.
+pub(super) fn unusable_fresh_point(reason: &Text) -> ObjectsError {
+    let reason = reason.as_str();
+    ObjectsError::ReadFailed(format!("the new recovery point cannot be used: {reason}"))
 }

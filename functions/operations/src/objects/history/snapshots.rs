@@ -29,9 +29,19 @@ const MAX_CACHE_BYTES: usize = 32 << 20;
 /// The interval between progress updates during a long read.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
+/// What to do about a snapshot that has since been pruned, or that the caller may not read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum InaccessiblePolicy {
+    /// Go on without it, which may leave a gap.
+    Skip,
+    /// Fail, because a gap could hide an object's last state.
+    Fail,
+}
+
 /// Reads history periods from snapshots.
 pub(super) struct PeriodReader<'a> {
     pub(super) aws: SnapshotAccess<'a>,
+    pub(super) policy: InaccessiblePolicy,
     /// The most recently downloaded database. It is kept for reuse, because the database from which
     /// one period is replayed is also the database at which the next older period ends.
     pub(super) downloaded: Option<DownloadedDatabase>,
@@ -62,9 +72,10 @@ pub(super) enum PeriodReplayError {
 }
 
 impl<'a> PeriodReader<'a> {
-    pub(super) fn new(aws: SnapshotAccess<'a>) -> Self {
+    pub(super) fn new(aws: SnapshotAccess<'a>, policy: InaccessiblePolicy) -> Self {
         Self {
             aws,
+            policy,
             downloaded: None,
             estimate: None,
         }
@@ -94,7 +105,7 @@ impl<'a> PeriodReader<'a> {
             (Err(_), Err(DataError::Unreadable(unreadable))) => {
                 return Err(unreadable.clone().into());
             }
-            (Err(error), _) => return classify_base_error(error).map(Err),
+            (Err(error), _) => return self.policy.classify_base_error(error).map(Err),
         };
         let mut first_mounted = Some(first_mounted);
         let mut reasons = Vec::new();
@@ -139,7 +150,7 @@ impl<'a> PeriodReader<'a> {
                 }
                 Err(reason) => {
                     if let ReplayError::Data(error) = &reason {
-                        propagate_fatal(error)?;
+                        self.policy.propagate_fatal(error)?;
                     }
                     is_inconsistent |= matches!(
                         reason,
@@ -179,7 +190,7 @@ impl<'a> PeriodReader<'a> {
                     });
                 }
                 Err(error) => {
-                    propagate_fatal(&error)?;
+                    self.policy.propagate_fatal(&error)?;
                     last_error = error;
                 }
             }
@@ -220,7 +231,7 @@ impl<'a> PeriodReader<'a> {
         };
         let (log, endpoints) = tokio::join!(read_log, read_databases);
         if let Err(ReplayError::Data(error)) = &endpoints {
-            propagate_fatal(error)?;
+            self.policy.propagate_fatal(error)?;
         }
         self.downloaded = Some(DownloadedDatabase {
             snapshot: candidate.snapshot.clone(),
@@ -242,7 +253,7 @@ impl<'a> PeriodReader<'a> {
             match attempt.await {
                 Ok(true) => return Ok(true),
                 Ok(false) => {}
-                Err(error) => propagate_fatal(&error)?,
+                Err(error) => self.policy.propagate_fatal(&error)?,
             }
         }
         Ok(false)
@@ -281,7 +292,7 @@ impl<'a> PeriodReader<'a> {
             let filled;
             (log, filled) = run_blocking(fill).await.map_err(DataError::from)?;
             if let Err(ReplayError::Data(error)) = filled {
-                propagate_fatal(&error)?;
+                self.policy.propagate_fatal(&error)?;
             }
         }
         log.into_complete()
@@ -315,7 +326,7 @@ impl<'a> PeriodReader<'a> {
                     return Ok(period);
                 }
                 Err(error) => {
-                    propagate_fatal(&error)?;
+                    self.policy.propagate_fatal(&error)?;
                     let snapshot = &candidate.snapshot;
                     skipped.push(incomplete_warning(text!["skipped: {snapshot}: {error}"]));
                     last_error = ObjectsError::from(error).with_context(snapshot.as_str());
@@ -397,28 +408,35 @@ impl SnapshotAccess<'_> {
     }
 }
 
-/// Returns the error unless it is specific to one snapshot. A damaged or inaccessible snapshot can
-/// be replaced by another, but an AWS or local failure is fatal, because continuing would use older
-/// data than is available.
-fn propagate_fatal(error: &DataError) -> Result<(), DataError> {
-    match error {
-        DataError::Unreadable(unreadable) if !unreadable.is_inaccessible => Err(error.clone()),
-        _ => Ok(()),
-    }
-}
-
-/// Classifies a failure to open any of the earlier recovery point's databases.
-fn classify_base_error(error: DataError) -> Result<PeriodReplayError, ObjectsError> {
-    propagate_fatal(&error)?;
-    Ok(match error {
-        DataError::Unreadable(inaccessible) => {
-            PeriodReplayError::BaseInaccessible(inaccessible.reason)
+impl InaccessiblePolicy {
+    /// Returns the error unless another snapshot may replace this one, as for damage. An AWS or
+    /// local failure is fatal, because continuing would use older data than is available.
+    fn propagate_fatal(self, error: &DataError) -> Result<(), DataError> {
+        match error {
+            DataError::Unreadable(unreadable)
+                if self == Self::Fail || !unreadable.is_inaccessible =>
+            {
+                Err(error.clone())
+            }
+            _ => Ok(()),
         }
-        error => PeriodReplayError::Failed {
-            reason: format!("the database of the previous recovery point cannot be read: {error}"),
-            is_inconsistent: false,
-        },
-    })
+    }
+
+    /// Classifies a failure to open any of the earlier recovery point's databases.
+    fn classify_base_error(self, error: DataError) -> Result<PeriodReplayError, ObjectsError> {
+        self.propagate_fatal(&error)?;
+        Ok(match error {
+            DataError::Unreadable(inaccessible) => {
+                PeriodReplayError::BaseInaccessible(inaccessible.reason)
+            }
+            error => PeriodReplayError::Failed {
+                reason: format!(
+                    "the database of the previous recovery point cannot be read: {error}"
+                ),
+                is_inconsistent: false,
+            },
+        })
+    }
 }
 
 /// Returns whether the WAL reaches back to this index, judging by its file names.

@@ -77,7 +77,8 @@ pub(super) fn render(result: &Differences, current: &CommandLine) -> Screen {
         before = before.without(flag::EARLIER_DB);
     }
     if !removed.is_empty() {
-        suggest_undelete(&mut screen, &before);
+        let purpose = "To restore the missing objects as they were before";
+        suggest_undelete(&mut screen, purpose, &before);
     }
     suggest_get(
         &mut screen,

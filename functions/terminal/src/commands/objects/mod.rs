@@ -24,6 +24,7 @@ use etcd_backup_operations::objects::{
 };
 use etcd_backup_operations::sink::ProgressUpdate;
 use etcd_backup_operations::{Operation, OperationError, Sink};
+use jiff::Timestamp;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::sync::watch;
@@ -348,20 +349,20 @@ impl CliSession {
         Ok((query, aws))
     }
 
-    /// Creates a recovery point for the event's etcd cluster.
+    /// Creates a recovery point for the event's etcd cluster, and returns its time.
     pub(super) async fn create_fresh_point_for_event(
         &self,
         event: &Event,
-    ) -> Result<(), OperationError> {
+    ) -> Result<Timestamp, OperationError> {
         let (Some(cluster), Some(etcd_cluster)) = (&event.cluster, &event.etcd_cluster) else {
             return Err(OperationError::invalid(field_error(
                 flag::FRESH,
                 "needs a cluster, and cannot be combined with a snapshot",
             )));
         };
-        Box::pin(self.create_fresh_point(cluster, etcd_cluster)).await?;
+        let point = Box::pin(self.create_fresh_point(cluster, etcd_cluster)).await?;
         self.is_read_only.set(true);
-        Ok(())
+        Ok(point)
     }
 
     /// Opens the `--earlier-db` database. `later` is the `--db` database, whose WAL is replayed on

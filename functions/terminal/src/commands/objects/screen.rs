@@ -1,8 +1,11 @@
 //! Renders `objects find` and `objects list`, and dispatches the other modes to their renderers.
 
+use etcd_backup_contract::advice::Request;
 use etcd_backup_contract::objects::{Counted, FoundAt, Inventory, Response};
+use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{field, text};
 use etcd_backup_operations::aws::time;
+use etcd_backup_operations::objects::DEFAULT_LOOKBACK;
 use indicatif::HumanBytes;
 
 use super::sections::{object_row, suggest_get, suggest_undelete};
@@ -47,15 +50,28 @@ fn render_find(result: &FoundAt, current: &CommandLine) -> Screen {
         result.objects.iter().map(object_row),
     );
     screen.warn(&result.warnings);
-    let at_point = current
-        .clone()
-        .without(field!(objects.before))
-        .flag(field!(objects.recovery_point), Some(point));
-    suggest_undelete(&mut screen, &at_point);
+    let undelete = undelete_flags(result, current);
+    suggest_undelete(&mut screen, "To restore the missing objects", &undelete);
     for step in result.next_steps.iter() {
         screen.paragraph(step.full_text());
     }
     screen
+}
+
+/// Returns the flags with which `undelete` restores what was found. Without a point in time it gets
+/// the last state, even one that no backup has yet, but only of a deletion in the last day.
+fn undelete_flags(result: &FoundAt, current: &CommandLine) -> CommandLine {
+    let age = time::now().duration_since(result.source.recovery_point);
+    let needs_time = current.has_flag(field!(objects.before)) || age > DEFAULT_LOOKBACK;
+    let line = current.clone().without(field!(objects.before));
+    let mut requests = result.next_steps.iter().flat_map(|it| it.what.requests());
+    match requests.next() {
+        Some(Request::Objects(get)) if needs_time => line
+            .flag(field!(objects.recovery_point), get.recovery_point.as_ref())
+            .flag(field!(objects.revision), get.revision)
+            .flag(field!(objects.as_of), get.as_of.as_ref()),
+        _ => line,
+    }
 }
 
 fn render_list(result: &Inventory, current: &CommandLine) -> Screen {
@@ -67,19 +83,25 @@ fn render_list(result: &Inventory, current: &CommandLine) -> Screen {
         (None, Some(point)) => text!["Recovery point ", time_with_age(point, time::now())],
         (None, None) => "The database".into(),
     };
-    let tone = if total == 0 {
+    let mut headline = text![subject, " has ", count(total, "object")];
+    let mut warnings = result.warnings.iter();
+    let is_replaced = warnings.any(|warning| warning.kind == WarningType::DataReplaced);
+    if is_replaced {
+        headline.push(", but etcd's data was replaced before that");
+    }
+    let tone = if total == 0 || is_replaced {
         HeadlineTone::Attention
     } else {
         HeadlineTone::Good
     };
-    let mut screen = Screen::new(tone, text![subject, " has ", count(total, "object")]);
+    let mut screen = Screen::new(tone, headline);
     screen.table(
         None,
         ["NAMESPACE", "KIND", "COUNT", "SIZE"],
         result.objects.iter().map(count_row),
     );
     screen.warn(&result.warnings);
-    if total > 0 {
+    if total > 0 && !is_replaced {
         // Name the exact point, because `latest` may have changed when the suggested command runs.
         let names_snapshot = current.value(field!(objects.snapshot)).is_some();
         let point = if names_snapshot || result.moment.is_some() {

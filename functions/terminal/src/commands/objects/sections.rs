@@ -16,7 +16,7 @@ pub(super) fn object_row(object: &Named) -> [String; 3] {
 }
 
 /// Suggests `undelete`, but only if the command selects objects, which `undelete` requires.
-pub(super) fn suggest_undelete(screen: &mut Screen, line: &CommandLine) {
+pub(super) fn suggest_undelete(screen: &mut Screen, purpose: &str, line: &CommandLine) {
     let has_selection = SELECTION_FIELDS.iter().any(|field| line.has_flag(*field));
     if has_selection && is_rereadable(line) {
         let line = CommandLine {
@@ -24,7 +24,7 @@ pub(super) fn suggest_undelete(screen: &mut Screen, line: &CommandLine) {
             invoke: InvokePolicy::Never,
             ..line.clone()
         };
-        screen.command("To restore the missing objects", line);
+        screen.command(purpose, line);
     }
 }
 

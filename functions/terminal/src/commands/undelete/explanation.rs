@@ -39,8 +39,8 @@ pub(super) struct SelectionExplanation {
     has_matches: bool,
     /// The command as entered, without the selected point in time.
     current: CommandLine,
-    /// Whether this run has just created a recovery point.
-    is_fresh: bool,
+    /// Whether the command creates a recovery point, or would without `--dry-run`.
+    creates_point: bool,
     is_verbose: bool,
 }
 
@@ -48,7 +48,7 @@ impl SelectionExplanation {
     pub(super) fn new(
         proposal: &mut UndeleteProposal,
         current: &CommandLine,
-        is_fresh: bool,
+        creates_point: bool,
         is_verbose: bool,
     ) -> Self {
         Self {
@@ -61,7 +61,7 @@ impl SelectionExplanation {
                 .is_some_and(|period| period.revisions.last.is_none()),
             has_matches: proposal.plan.write_count() > 0 || proposal.plan.has_missing_objects(),
             current: current.clone(),
-            is_fresh,
+            creates_point,
             is_verbose,
         }
     }
@@ -258,9 +258,9 @@ impl SelectionExplanation {
         }
     }
 
-    /// Whether `--fresh` could help: it was not already used, and the source is not a `--db` file.
+    /// Whether `--fresh` could help: the command creates no point without it, and reads no file.
     fn can_create_point(&self) -> bool {
-        !self.current.has_flag(flag::DB) && !self.is_fresh
+        !self.current.has_flag(flag::DB) && !self.creates_point
     }
 
     fn suggest_fresh(&self, screen: &mut Screen, purpose: impl Into<Text>) {

@@ -22,17 +22,17 @@ use crate::settings::SettingsFlags;
 /// Restores deleted Kubernetes objects and reverts changes
 #[derive(Debug, Args)]
 #[command(after_help = "\
-This command searches etcd's history for the newest deletion of the objects that
-you select. It shows what it would create, asks for confirmation, and creates
-each object as it was just before its own deletion. If the history ends too
-early, it first creates a recovery point. Existing objects are only replaced
-with --overwrite. If it is interrupted, run it again to continue.
+This command creates a recovery point, and searches etcd's history for the
+newest deletion of the objects that you select. It shows what it would create,
+asks for confirmation, and creates each object as it was just before its own
+deletion. Existing objects are only replaced with --overwrite. If it is
+interrupted, run it again to continue.
 
 Examples:
   etcd-backup undelete -n payments
   etcd-backup undelete -n shop,payments --exclude job --exclude secret/old-key
   etcd-backup undelete -n payments --kind secret --name db --overwrite
-  etcd-backup undelete -n payments --since 14:00 --overwrite --fresh
+  etcd-backup undelete -n payments --since 14:00 --overwrite
   etcd-backup undelete -l app=shop --as-of 14:39:50
   etcd-backup undelete --helm-release shop --db snapshot.db")]
 #[expect(clippy::struct_excessive_bools, reason = "the bools are CLI flags")]
@@ -46,7 +46,7 @@ pub(crate) struct UndeleteCommand {
     pub(super) from: SourceFlags,
     #[command(flatten)]
     pub(super) period: TimeRangeFlags,
-    /// Always creates a recovery point first, even with a time or --dry-run
+    /// Creates a recovery point even with --as-of, --until, --dry-run or --other-cluster
     #[arg(long, conflicts_with_all = ["db", "at", "recovery_point", "snapshot"])]
     pub(super) fresh: bool,
     /// Also reverts changes to existing objects. If you name a single object, this reverts its
@@ -115,19 +115,33 @@ impl UndeleteCommand {
     /// Whether the history must be searched, because no point in time, time range, recovery point
     /// or single database was specified.
     pub(super) fn is_search(&self) -> bool {
+        let names_database = self.from.db.is_some() && self.from.earlier.path.is_none();
+        !(self.names_state() || names_database || self.period.is_specified())
+    }
+
+    /// Whether the command acts on this cluster's last state, which only a new recovery point has.
+    pub(super) fn wants_last_state(&self) -> bool {
+        let names_file = self.from.db.is_some();
+        !(self.names_state() || names_file || self.period.has_end() || self.other_cluster)
+    }
+
+    pub(super) fn creates_point(&self) -> bool {
+        self.fresh || (self.wants_last_state() && !self.dry_run)
+    }
+
+    /// Whether a recovery point or a point in time was specified.
+    fn names_state(&self) -> bool {
         let SourceFlags {
             when,
             as_of,
             revision,
             snapshot,
-            db,
-            earlier,
+            ..
         } = &self.from;
         let names_point =
             when.at.is_some() || when.recovery_point().is_some() || snapshot.is_some();
         let names_moment = as_of.is_some() || revision.is_some();
-        let names_database = db.is_some() && earlier.path.is_none();
-        !(names_point || names_moment || names_database || self.period.is_specified())
+        names_point || names_moment
     }
 
     /// Returns this command without `--yes`, `--dry-run` and `--fresh`.

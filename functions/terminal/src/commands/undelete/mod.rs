@@ -6,6 +6,7 @@ mod fields_screen;
 mod flags;
 #[cfg(test)]
 mod json_tests;
+mod older_state;
 mod pinning;
 mod proposer;
 mod same_name;
@@ -20,6 +21,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::objects::{Event, Moment};
 use etcd_backup_contract::text;
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::objects::FileInputs;
 use etcd_backup_kubernetes::undelete::{UndeletePlan, UndeleteReport};
 use etcd_backup_operations::OperationError;
@@ -29,6 +31,7 @@ use serde_json::json;
 
 use self::explanation::SelectionExplanation;
 pub(crate) use self::flags::UndeleteCommand;
+use self::older_state::refuse_older_state;
 use self::pinning::{pin_command, refuse_if_ambiguous, refuse_unless_recent};
 use self::proposer::Proposer;
 use self::screen::UndeleteRenderer;
@@ -93,21 +96,34 @@ impl CliCommand for UndeleteCommand {
             request,
             period,
         };
-        let (runner, mut proposal) = Box::pin(proposer.propose()).await?;
-        // The command that a dry run suggests must still create the recovery point.
-        let is_provisional = self.dry_run && proposer.needs_newer_point(&proposal);
+        let (runner, mut proposal) = match Box::pin(proposer.propose()).await? {
+            Ok(planned) => planned,
+            Err(cause) if self.wants_last_state() => {
+                let Ok((_, older)) = Box::pin(proposer.plan(None)).await else {
+                    return Err(cause);
+                };
+                let current = &mut session.related.current;
+                return Err(refuse_older_state(&older, &cause, current).into());
+            }
+            Err(cause) => return Err(cause),
+        };
         if self.is_search() {
             refuse_if_ambiguous(&proposal)?;
             refuse_unless_recent(&proposal)?;
         }
         let unpinned = session.related.current.clone();
-        if !is_provisional {
+        // The command that a dry run suggests must still create the recovery point.
+        if self.wants_last_state() && !self.creates_point() {
+            let message = "the real run first creates a recovery point, so its result may differ. \
+                           To preview that, add --fresh";
+            proposal.add_warnings([Warning::new(WarningType::ObjectsIncomplete, message)]);
+        } else {
             session.related.current = pin_command(&unpinned, &proposal);
         }
         let explanation = SelectionExplanation::new(
             &mut proposal,
             &unpinned,
-            runner.has_fresh_point(),
+            self.creates_point() || self.wants_last_state(),
             session.options.verbose,
         );
         Box::pin(self.execute_plan(&runner, proposal, &explanation, &cluster, session)).await

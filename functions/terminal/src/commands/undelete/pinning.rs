@@ -34,8 +34,8 @@ pub(super) fn pin_command(current: &CommandLine, proposal: &UndeleteProposal) ->
     {
         return current.clone();
     }
-    // `--fresh` set the end of this range. Suggested commands omit that flag, so they need an
-    // explicit end.
+    // The fresh point set the end of this range. The next run would create a later one, so it needs
+    // an explicit end.
     let has_explicit_end =
         current.has_flag(field!(objects.until)) || current.has_flag(flag::UNTIL_REVISION);
     if let (PointInTimeReason::ExplicitRange, Some(period), Some(moment)) =
@@ -61,7 +61,7 @@ pub(super) fn pin_command(current: &CommandLine, proposal: &UndeleteProposal) ->
 }
 
 /// Returns the flags that select the search result explicitly.
-fn pinning_flags(proposal: &UndeleteProposal, moment: Moment) -> Fields {
+pub(super) fn pinning_flags(proposal: &UndeleteProposal, moment: Moment) -> Fields {
     if let Some(period) = proposal.period {
         let Some(last) = period.revisions.last else {
             return field_value(flag::SINCE_REVISION, period.revisions.first);
@@ -81,7 +81,7 @@ fn pinning_flags(proposal: &UndeleteProposal, moment: Moment) -> Fields {
 }
 
 /// Returns the time of a proposal's data and the flags that select it, unless it is from a file.
-pub(super) fn flags_for_state(proposal: &UndeleteProposal) -> Option<(Timestamp, Fields)> {
+fn flags_for_state(proposal: &UndeleteProposal) -> Option<(Timestamp, Fields)> {
     let point = proposal.source.as_ref()?.recovery_point;
     Some(match proposal.moment {
         Some(moment) => (moment.as_of?, pinning_flags(proposal, moment)),

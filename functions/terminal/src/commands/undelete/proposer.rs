@@ -1,30 +1,29 @@
-//! Chooses what `undelete` reads. Unless the user names the data, that is a history which reaches
-//! the deletion, because an older state may have a password that has since been rotated.
+//! Chooses what `undelete` reads. Unless the user names the data, that is the history up to a point
+//! that is taken now, because an older state may have a password that has since been rotated.
 
-use etcd_backup_contract::advice::{Remedy, Text};
-use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::humanize::time_with_age;
-use etcd_backup_contract::objects::Event;
+use etcd_backup_contract::advice::{Remedy, enabled_flag};
+use etcd_backup_contract::error::{FailureKind, RefusalKind};
+use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::objects::{Event, Mode};
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::objects::ObjectsRequest;
 use etcd_backup_kubernetes::ObjectFilter;
 use etcd_backup_kubernetes::undelete::PlannerOptions;
-use etcd_backup_operations::OperationError;
-use etcd_backup_operations::Sink;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::blocks::run_blocking;
 use etcd_backup_operations::objects::{
     DatabaseInput, HistoryRange, ObjectReader, ObjectsError, ObjectsService, OpenedDatabase,
 };
+use etcd_backup_operations::{OperationError, OperationErrorKind, Sink};
+use jiff::Timestamp;
 
 use super::UndeleteCommand;
-use super::pinning::flags_for_state;
 use crate::kubernetes::ClusterClient;
 use crate::session::CliSession;
-use crate::workflows::undelete::{
-    PointInTimeReason, UndeleteProposal, UndeleteRunner, plan_range_revert, search,
-};
+use crate::workflows::undelete::{UndeleteProposal, UndeleteRunner, plan_range_revert, search};
+
+/// A proposal, and the runner that has planned it.
+pub(super) type Planned<'a> = (UndeleteRunner<'a>, UndeleteProposal);
 
 pub(super) struct Proposer<'a, 'q> {
     pub flags: &'q UndeleteCommand,
@@ -39,95 +38,85 @@ pub(super) struct Proposer<'a, 'q> {
 }
 
 impl<'a> Proposer<'a, '_> {
-    /// Returns the proposal, and the runner that has planned it.
+    /// Plans the command. The inner error says why a fresh point could not be created or read.
     pub(super) async fn propose(
         &self,
-    ) -> Result<(UndeleteRunner<'a>, UndeleteProposal), OperationError> {
-        let (mut runner, mut proposal) = self.plan(self.flags.fresh).await?;
-        if !self.needs_newer_point(&proposal) {
-            return Ok((runner, proposal));
+    ) -> Result<Result<Planned<'a>, OperationError>, OperationError> {
+        if !self.flags.creates_point() {
+            return self.plan(None).await.map(Ok);
         }
-        if self.flags.dry_run {
-            let message = "the real run first creates a recovery point, so its result may differ";
-            proposal.add_warnings([Warning::new(WarningType::ObjectsIncomplete, message)]);
-            return Ok((runner, proposal));
-        }
-        // A run for the wrong cluster, or without permissions, takes no snapshot.
-        runner.check(&proposal.plan).await?;
-
-        if let (Some(cluster), Some(etcd_cluster)) = (&self.event.cluster, &self.event.etcd_cluster)
-        {
-            let awaited = self
-                .session
-                .await_pending_point(cluster, etcd_cluster)
-                .await;
-            if awaited.map_err(|error| refuse_older_state(&proposal, &error))? {
-                (runner, proposal) = self.plan(false).await?;
+        Box::pin(self.check_before_snapshot()).await?;
+        let point = match self.session.create_fresh_point_for_event(self.event).await {
+            Ok(point) => point,
+            Err(cause) => return Ok(Err(cause)),
+        };
+        match self.plan(Some(point)).await {
+            Err(error)
+                if error.cause != OperationErrorKind::Failed(FailureKind::ObjectsNotRead) =>
+            {
+                Err(error)
             }
+            planned => Ok(planned),
         }
-        if !self.needs_newer_point(&proposal) {
-            return Ok((runner, proposal));
-        }
-        let planned = self.plan(true).await;
-        planned.map_err(|error| refuse_older_state(&proposal, &error).into())
     }
 
-    /// Returns whether the history may end before the incident.
-    pub(super) fn needs_newer_point(&self, proposal: &UndeleteProposal) -> bool {
-        let flags = self.flags;
-        if !flags.is_search() || flags.fresh || flags.other_cluster || flags.from.db.is_some() {
-            return false;
+    /// Refuses a run for the wrong cluster, or without permissions. This reads only the latest
+    /// point, because etcd may purge the WAL with the deletion while a day of history is read.
+    async fn check_before_snapshot(&self) -> Result<(), ObjectsError> {
+        let mut runner = self.connect(None).await?;
+        if self.flags.fresh {
+            return Ok(());
         }
-        match proposal.reason {
-            PointInTimeReason::EndOfHistory
-            | PointInTimeReason::NoDeletion
-            | PointInTimeReason::OldPoint => true,
-            // The deletion that was found may be an earlier one, of other objects.
-            PointInTimeReason::Incident { .. } | PointInTimeReason::BeforeGap => {
-                let plan = &proposal.plan;
-                let has_work = plan.write_count() > 0 || plan.has_missing_objects();
-                !has_work || !plan.missing_namespaces(&self.filter.namespaces).is_empty()
+        let reader = self.reader(None);
+        match reader
+            .read(None, self.request.from.clone(), Mode::Get)
+            .await
+        {
+            Ok(latest) => runner.check_against(latest).await.map_err(offer_fresh),
+            Err(ObjectsError::Refused(refusal))
+                if refusal.kind == RefusalKind::NoSuchRecoveryPoint =>
+            {
+                Ok(())
             }
-            PointInTimeReason::BeforeChange { .. }
-            | PointInTimeReason::NoChange { .. }
-            | PointInTimeReason::Explicit
-            | PointInTimeReason::ExplicitRange => false,
+            Err(error) => Err(error),
         }
     }
 
     /// Plans with a new runner, because the cluster may have changed during a wait.
-    async fn plan(
+    pub(super) async fn plan(
         &self,
-        is_fresh: bool,
-    ) -> Result<(UndeleteRunner<'a>, UndeleteProposal), OperationError> {
-        let (flags, session) = (self.flags, self.session);
-        let options = PlannerOptions {
-            overwrite: flags.overwrite,
-            is_fresh_snapshot: is_fresh,
-            allow_other_cluster: flags.other_cluster,
-            is_search: flags.is_search(),
-            now: time::now(),
-        };
-        let mut runner = UndeleteRunner::connect(
-            self.cluster,
-            options,
-            session.options.verbose,
-            self.progress,
-        )
-        .await?;
-        if is_fresh {
-            session.create_fresh_point_for_event(self.event).await?;
-        }
-        let reader = ObjectReader {
-            wanted: self.filter,
-            can_suggest_fresh: !is_fresh,
-            before: None,
-            aws: self
-                .aws
-                .map(|aws| aws.snapshot_access(session.run_context())),
-        };
+        fresh_point: Option<Timestamp>,
+    ) -> Result<Planned<'a>, OperationError> {
+        let mut runner = self.connect(fresh_point).await?;
+        let reader = self.reader(fresh_point);
         let proposal = Box::pin(self.read_and_plan(&mut runner, &reader)).await?;
         Ok((runner, proposal))
+    }
+
+    async fn connect(
+        &self,
+        fresh_point: Option<Timestamp>,
+    ) -> Result<UndeleteRunner<'a>, ObjectsError> {
+        let options = PlannerOptions {
+            overwrite: self.flags.overwrite,
+            is_fresh_snapshot: fresh_point.is_some(),
+            allow_other_cluster: self.flags.other_cluster,
+            is_search: self.flags.is_search(),
+            now: time::now(),
+        };
+        let lists_churn = self.session.options.verbose;
+        UndeleteRunner::connect(self.cluster, options, lists_churn, self.progress).await
+    }
+
+    fn reader(&self, fresh_point: Option<Timestamp>) -> ObjectReader<'_> {
+        let run = self.session.run_context();
+        ObjectReader {
+            wanted: self.filter,
+            can_suggest_fresh: fresh_point.is_none(),
+            fresh_point,
+            before: None,
+            aws: self.aws.map(|aws| aws.snapshot_access(run)),
+        }
     }
 
     /// Builds the plan for the requested point in time or time range, or else searches the history
@@ -148,7 +137,7 @@ impl<'a> Proposer<'a, '_> {
         let file = verify_checksum(file).await?;
         let earlier = verify_checksum(earlier).await?;
         if !self.flags.is_search() && request.as_of.is_none() && period.is_none() {
-            let read = reader.read(file, request.from, |_| true).await?;
+            let read = reader.read(file, request.from, Mode::Get).await?;
             return Ok(runner.plan(read).await?);
         }
         let histories = reader.open_history(file, earlier, request.from).await?;
@@ -161,23 +150,17 @@ impl<'a> Proposer<'a, '_> {
     }
 }
 
-/// Says why there is no newer state than the proposal's, and how to restore that one.
-fn refuse_older_state(proposal: &UndeleteProposal, error: &OperationError) -> Refusal {
-    let mut reason: Text = text![
-        "the latest changes cannot be read, because ",
-        &error.message
+/// Adds the way past a check of the latest point, which may be from before a restore.
+fn offer_fresh(error: ObjectsError) -> ObjectsError {
+    let ObjectsError::Refused(refusal) = error else {
+        return error;
+    };
+    let again = Remedy::Again(enabled_flag(flag::FRESH));
+    let offer = text![
+        "To create a recovery point, and check that instead, ",
+        again
     ];
-    if proposal.plan.write_count() > 0
-        && let Some((time, flags)) = flags_for_state(proposal)
-    {
-        reason.push(text![
-            ". To restore the objects as they were at ",
-            time_with_age(time, time::now()),
-            ", without later changes, ",
-            Remedy::Again(flags)
-        ]);
-    }
-    Refusal::new(RefusalKind::NotConfirmed, reason)
+    refusal.and(Some(offer)).into()
 }
 
 /// Returns the database after verifying its checksum.

@@ -72,6 +72,10 @@ impl TimeRangeFlags {
         }))
     }
 
+    pub(super) fn has_end(&self) -> bool {
+        self.until.is_some() || self.until_revision.is_some()
+    }
+
     pub(super) fn is_specified(&self) -> bool {
         self.since.is_some() || self.since_revision.is_some()
     }

@@ -47,6 +47,8 @@ pub(crate) struct PlannedRange {
     /// The time of the first revision. `until` is the time of the last.
     pub(crate) since: Option<Timestamp>,
     pub(crate) until: Option<Timestamp>,
+    /// The last point in time of the history that contains the range.
+    pub(crate) history_end: Moment,
 }
 
 /// The reason why a proposal's point in time was selected.

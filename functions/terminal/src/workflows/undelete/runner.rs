@@ -78,10 +78,6 @@ impl<'a> UndeleteRunner<'a> {
         })
     }
 
-    pub(crate) fn has_fresh_point(&self) -> bool {
-        self.options.is_fresh_snapshot
-    }
-
     pub(super) fn overwrites(&self) -> bool {
         self.options.overwrite
     }
@@ -151,6 +147,7 @@ impl<'a> UndeleteRunner<'a> {
             is_reproducible,
             since: clock.time_at(revisions.first),
             until: revisions.last.and_then(|last| clock.time_at(last)),
+            history_end: clock.moment(*part.timeline.revision_range().end()),
         });
         // Deduplicate the warnings, because several intervals and the index may report the same
         // one.
@@ -217,6 +214,25 @@ impl<'a> UndeleteRunner<'a> {
         self.check_permissions(plan).await
     }
 
+    /// Runs the checks before there is a plan, on the objects that the cluster has lost since the
+    /// latest recovery point.
+    pub(crate) async fn check_against(
+        &mut self,
+        latest: IndexedObjects,
+    ) -> Result<(), ObjectsError> {
+        let options = PlannerOptions {
+            overwrite: false,
+            is_search: false,
+            ..self.options
+        };
+        let plan = self.run_planner(latest, None, options).await?.plan;
+        // The selected objects may be newer than that point.
+        if plan.cluster_match == ClusterMatch::Different {
+            self.check_cluster(plan.cluster_match)?;
+        }
+        self.check(&plan).await.map(drop)
+    }
+
     fn check_cluster(&self, cluster_match: ClusterMatch) -> Result<(), Refusal> {
         let relation = match cluster_match {
             ClusterMatch::Same => return Ok(()),
@@ -227,7 +243,9 @@ impl<'a> UndeleteRunner<'a> {
         };
         let context = printable::value(&self.cluster.context);
         let reason = text![
-            "the snapshot {relation} context {context}. Check --context. If the context is right, ",
+            "the snapshot {relation} context {context}. Check --context. If etcd has lost \
+             its data, `etcd-backup status` says how to restore all of it. To write only these \
+             objects there, ",
             Remedy::Again(enabled_flag(flag::OTHER_CLUSTER))
         ];
         Err(Refusal::new(RefusalKind::OtherCluster, reason))
