@@ -2,9 +2,11 @@
 //! fails one action at a time. The actions come from a run without faults, so a new call is covered
 //! automatically.
 
+mod export;
 mod plan;
 mod recover;
 mod situations;
+mod undelete;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
