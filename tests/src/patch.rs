@@ -133,6 +133,16 @@ impl ResourcePatch<'_> {
             .set("throughput", throughput)
     }
 
+    /// Sets the snapshot that the volume was created from.
+    pub fn snapshot(self, snapshot: &str) -> Self {
+        self.set("snapshot_id", snapshot)
+    }
+
+    /// Lists the volume as a clone that `CopyVolumes` made of `source`.
+    pub fn cloned_from(self, source: &str) -> Self {
+        self.set("source_volume_id", source)
+    }
+
     /// Adds tags. Keys that start with `aws:` are allowed.
     pub fn tags(self, tags: &TagMap) -> Self {
         self.set("tags", json!(tags))

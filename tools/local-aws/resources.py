@@ -38,6 +38,8 @@ def patch_volumes(owner: Account, patch: dict[str, Any]) -> dict[str, Any]:
         "create_time": lambda volume, time: setattr(volume, "create_time", utc(time)),
         "encrypted": lambda volume, encrypted: setattr(volume, "encrypted", encrypted),
         "kms_key_id": lambda volume, key: setattr(volume, "kms_key_id", key),
+        "snapshot_id": lambda volume, snapshot: setattr(volume, "snapshot_id", snapshot),
+        "source_volume_id": lambda volume, source: setattr(volume, "source_volume_id", source),
         "volume_type": lambda volume, name: setattr(volume, "volume_type", name),
         "iops": lambda volume, iops: setattr(volume, "iops", iops),
         "throughput": lambda volume, throughput: setattr(volume, "throughput", throughput),

@@ -86,6 +86,7 @@ def volume(volume: Any) -> dict[str, Any]:
         "volumeId": volume.id,
         "size": int(volume.size),
         "snapshotId": volume.snapshot_id or "",
+        "sourceVolumeId": getattr(volume, "source_volume_id", None),
         "availabilityZone": volume.zone.name,
         "status": volume_state(volume),
         "createTime": volume.create_time,

@@ -58,6 +58,7 @@ pub(crate) fn managed_snapshot(slot: &str, member: &str, state: SnapshotState) -
         slot,
         volume: Arc::new(RecordedVolume {
             created_blank: false,
+            is_clone: false,
             source: None,
             ..Volume::for_member(member).to_recorded()
         }),
@@ -420,6 +421,7 @@ impl Volume {
             snapshot: None,
             attached_to: Vec::new(),
             attached_since: None,
+            cloned_from: None,
             tags: tags
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
                 .into(),

@@ -307,8 +307,8 @@ impl LocalHistory<'_> {
 
     /// Returns `None` if the failover's volumes have since been lost or wiped.
     fn failover_of_live_volumes(&self, region: &Region) -> Option<Failover> {
-        let has_restored_volume = self.live_volumes().any(|volume| volume.snapshot.is_some());
-        if !has_restored_volume || self.catalog.live_data == LiveData::Replaced {
+        let are_blank = self.live_volumes().all(Volume::was_created_blank);
+        if are_blank || self.catalog.live_data == LiveData::Replaced {
             return None;
         }
         self.catalog.lineage.branch(None).failover_from(region)

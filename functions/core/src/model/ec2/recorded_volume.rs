@@ -25,14 +25,21 @@ pub struct RecordedVolume {
     pub encrypted: bool,
     /// The KMS key's ARN, if encrypted.
     pub kms_key: Option<String>,
-    /// Whether the volume was created without a snapshot, as kops creates them. Older versions of
-    /// this tool did not record this.
+    /// Whether the volume was created without data, as kops creates them. Older versions of this
+    /// tool did not record this.
     pub created_blank: bool,
+    /// Whether the volume is a clone of another one.
+    pub is_clone: bool,
     /// The snapshot that the volume was created from. Versions before 0.11 did not record this.
     pub source: Option<SnapshotId>,
 }
 
 impl RecordedVolume {
+    /// Returns whether the volume may have been created from a snapshot, even an unrecorded one.
+    pub(crate) fn is_restored(&self) -> bool {
+        !self.created_blank && !self.is_clone
+    }
+
     /// Parses the tag's value. Unknown keys are ignored for forward compatibility.
     #[must_use]
     pub fn parse(value: &str) -> Option<Self> {
@@ -52,6 +59,7 @@ impl RecordedVolume {
             encrypted: pairs.get("encrypted") == Some(&"true"),
             kms_key: pairs.get("kms").map(|&key| key.to_owned()),
             created_blank: pairs.get("made") == Some(&"blank"),
+            is_clone: pairs.get("made") == Some(&"clone"),
             source: pairs.get("from").and_then(|id| SnapshotId::parse(id).ok()),
         })
     }
@@ -76,6 +84,8 @@ impl fmt::Display for RecordedVolume {
         }
         if self.created_blank {
             f.write_str(" made=blank")?;
+        } else if self.is_clone {
+            f.write_str(" made=clone")?;
         }
         if let Some(source) = &self.source {
             write!(f, " from={source}")?;
@@ -94,12 +104,13 @@ mod tests {
         #[test]
         fn recorded_settings_round_trip(
             size_gib: u32, iops: Option<u32>, throughput: Option<u32>, encrypted: bool,
-            kms in prop::option::of("arn:aws:kms:[a-z0-9:/-]{1,60}"), created_blank: bool,
+            kms in prop::option::of("arn:aws:kms:[a-z0-9:/-]{1,60}"),
+            (created_blank, is_clone) in prop::sample::select(vec![(true, false), (false, true), (false, false)]),
             source in prop::option::of("snap-[0-9a-f]{17}"),
         ) {
             let volume = RecordedVolume {
                 id: VolumeId::parse("vol-0a").expect("valid"), volume_type: "gp3".to_owned(), size_gib, iops, throughput,
-                zone: Zone::parse("eu-central-1a").expect("valid"), encrypted, kms_key: kms, created_blank,
+                zone: Zone::parse("eu-central-1a").expect("valid"), encrypted, kms_key: kms, created_blank, is_clone,
                 source: source.map(|id| SnapshotId::parse(&id).expect("valid")),
             };
             prop_assert_eq!(RecordedVolume::parse(&volume.to_string()), Some(volume));

@@ -74,8 +74,10 @@ pub struct Volume {
     pub kms_key: Option<String>,
     /// The creation time.
     pub created: Timestamp,
-    /// The source snapshot, if any. kops never creates volumes from snapshots.
+    /// The source snapshot, if any. kops never creates volumes from snapshots. A clone has none.
     pub snapshot: Option<SnapshotId>,
+    /// The source volume, if EC2's `CopyVolumes` created this one.
+    pub cloned_from: Option<VolumeId>,
     /// The instances that the volume is attached to or detaching from.
     pub attached_to: Vec<InstanceId>,
     /// The attachment time, or `None` unless the volume is fully attached.
@@ -96,6 +98,12 @@ impl Volume {
     #[must_use]
     pub fn is_deleting_or_deleted(&self) -> bool {
         matches!(self.state, VolumeState::Deleting | VolumeState::Deleted)
+    }
+
+    /// Returns whether the volume had no data when it was created, as kops creates them.
+    #[must_use]
+    pub fn was_created_blank(&self) -> bool {
+        self.snapshot.is_none() && self.cloned_from.is_none()
     }
 
     /// Returns the settings that a restore needs to recreate this volume, omitting values that do
@@ -127,7 +135,8 @@ impl Volume {
             zone: self.zone.clone(),
             encrypted: self.encrypted,
             kms_key,
-            created_blank: self.snapshot.is_none(),
+            created_blank: self.was_created_blank(),
+            is_clone: self.cloned_from.is_some(),
             source: self.snapshot.clone(),
         }
     }
@@ -136,7 +145,7 @@ impl Volume {
 /// Returns whether the volume was created blank later than `after`. kops creates such a volume when
 /// it finds none for a member.
 pub(crate) fn is_blank(volume: &Volume, after: Timestamp) -> bool {
-    volume.snapshot.is_none() && volume.created > after
+    volume.was_created_blank() && volume.created > after
 }
 
 /// Returns whether EC2 accepts an IOPS setting for this volume type.

@@ -86,10 +86,9 @@ impl KopsGeneration {
         let before =
             decode_saved_tags(&volume.tags).and_then(|saved| Self::from_tags(&saved, cluster));
         let generation = Self::from_tags(&volume.tags, cluster).max(before)?;
-        // kops never creates a volume from a snapshot, so a volume that came from a snapshot may
-        // have been tagged manually and incompletely. Trust its tags only if they show the newest
-        // generation.
-        if volume.snapshot.is_some() && !generation.is_newest() {
+        // kops creates only blank volumes, so any other may have been tagged manually and
+        // incompletely. Trust its tags only if they show the newest generation.
+        if !volume.was_created_blank() && !generation.is_newest() {
             return None;
         }
         Some(generation)

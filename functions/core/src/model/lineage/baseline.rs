@@ -87,7 +87,7 @@ impl<'a> Baseline<'a> {
             return Some(Comparison::Same);
         }
         let volume = &snapshot.volume;
-        let is_restored = !volume.created_blank && own.volume.is_some_and(|id| *id != volume.id);
+        let is_restored = volume.is_restored() && own.volume.is_some_and(|id| *id != volume.id);
         if is_restored && !position.is_in_other_cluster(&own.position) {
             return Some(Comparison::Behind);
         }

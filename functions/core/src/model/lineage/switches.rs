@@ -20,8 +20,9 @@ use crate::model::snapshot::ManagedSnapshot;
 #[derive(Clone, Copy)]
 pub(super) struct VolumeOrigin<'a> {
     pub id: &'a VolumeId,
-    pub is_blank: bool,
-    /// `None` if the volume was created blank, or if a snapshot from before 0.11 describes it.
+    /// Whether the volume was created from a snapshot.
+    pub is_restored: bool,
+    /// `None` if the volume was not restored, or if a snapshot from before 0.11 describes it.
     pub source: Option<&'a SnapshotId>,
 }
 
@@ -29,7 +30,7 @@ impl<'a> From<&'a ManagedSnapshot> for VolumeOrigin<'a> {
     fn from(snapshot: &'a ManagedSnapshot) -> Self {
         Self {
             id: &snapshot.volume.id,
-            is_blank: snapshot.volume.created_blank,
+            is_restored: snapshot.volume.is_restored(),
             source: snapshot.volume.source.as_ref(),
         }
     }
@@ -39,7 +40,7 @@ impl<'a> From<&'a Volume> for VolumeOrigin<'a> {
     fn from(volume: &'a Volume) -> Self {
         Self {
             id: &volume.id,
-            is_blank: volume.snapshot.is_none(),
+            is_restored: volume.snapshot.is_some(),
             source: volume.snapshot.as_ref(),
         }
     }
@@ -161,7 +162,7 @@ fn recorded_switches<'a>(
     for member in record.etcd_cluster_members(&id.name) {
         restored.extend(member.new.map(|id| VolumeOrigin {
             id,
-            is_blank: false,
+            is_restored: true,
             source: Some(member.snapshot),
         }));
     }

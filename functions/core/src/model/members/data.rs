@@ -96,7 +96,7 @@ fn was_left_blank(
     member_list: &MemberList<'_>,
     points: &[RecoveryPoint],
 ) -> bool {
-    if volume.snapshot.is_some() || restored.volume.source.is_none() {
+    if !volume.was_created_blank() || restored.volume.source.is_none() {
         return false;
     }
     let is_in = |point: &RecoveryPoint, it: &Volume| point.source_volumes().contains(&it.id);

@@ -98,7 +98,7 @@ pub(super) fn detect_membership_change(
 /// as damaged if its member does not join in time.
 fn only_new_members_are_damaged(members: &MemberEvidence<'_>, points: &[RecoveryPoint]) -> bool {
     let has_never_joined = |HealthFault { volume, .. }: &HealthFault| {
-        volume.snapshot.is_none() && volume_cluster_ids(&volume.id, points).is_empty()
+        volume.was_created_blank() && volume_cluster_ids(&volume.id, points).is_empty()
     };
     let damaged = &members.damaged;
     !members.has_lost_members

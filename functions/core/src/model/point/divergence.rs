@@ -84,6 +84,9 @@ impl<'a> Divergences<'a> {
     }
 
     fn inherited_by(&self, volume: &Volume) -> Option<Finding> {
+        if let Some(source) = &volume.cloned_from {
+            return self.volumes.get(source)?.clone();
+        }
         let (source, mut finding) = self.snapshots.get(volume.snapshot.as_ref()?)?.clone();
         finding.evidence.push(source);
         Some(finding)

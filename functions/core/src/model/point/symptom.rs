@@ -133,7 +133,7 @@ pub(crate) fn detect_symptom(
     // `verify` also reports a blank volume as corrupt until its member has joined, so a corrupt
     // verdict means damage only if the volume should already have data.
     let expects_data = earlier.peek().is_some()
-        || volume.snapshot.is_some()
+        || !volume.was_created_blank()
         || has_had_time_to_join(volume, later.snapshot);
     if expects_data && later.snapshot.is_corrupt() {
         return Some(MemberSymptom::Damaged {

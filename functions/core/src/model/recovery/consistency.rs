@@ -156,9 +156,8 @@ impl RecoveryRecord {
     ) -> Option<String> {
         for member in members {
             for volume in claiming_volumes(volumes, &member.member_ref) {
-                // kops never creates a volume from a snapshot, so such a volume must come from a
-                // restore.
-                let is_restored = volume.snapshot.is_some();
+                // kops creates only blank volumes, so someone must have restored any other.
+                let is_restored = !volume.was_created_blank();
                 if is_restored && !self.volumes().any(|known| *known == volume.id) {
                     return Some(format!(
                         "{} now has {}, which another restore created",

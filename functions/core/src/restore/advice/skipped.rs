@@ -265,7 +265,7 @@ fn describe_lost_restore(situation: &Situation<'_>) -> Option<Text> {
     // Old volumes that have returned may be older than every point.
     let has_known_data = own.health.member_list.volumes.iter().any(|(_, volume)| {
         let mut backups = own.points.iter().flat_map(|point| &point.snapshots);
-        volume.snapshot.is_some() || backups.any(|backup| backup.volume.id == volume.id)
+        !volume.was_created_blank() || backups.any(|backup| backup.volume.id == volume.id)
     });
     if situation.catalog().live_data == LiveData::Continues && has_known_data {
         return None;

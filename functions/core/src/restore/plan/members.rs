@@ -88,7 +88,7 @@ pub(super) fn plan_retire_only_members(
             // The restore has started, so a blank volume newer than the plan is the one that kops
             // created for the member.
             let is_new_and_blank =
-                |volume: &Volume| volume.snapshot.is_none() && is_newer_than_plan(volume, request);
+                |volume: &Volume| volume.was_created_blank() && is_newer_than_plan(volume, request);
             old.to_retire.retain(|volume| !is_new_and_blank(volume));
         }
         refusals.extend(member_refusals(context, &member_ref, &old, replacement));

@@ -29,6 +29,15 @@ pub(super) fn volume(volume: &types::Volume) -> Result<Volume, UnreadableEntry> 
         entry: format!("volume {id}"),
         value,
     };
+    let cloned_from = volume
+        .source_volume_id()
+        .and_then(|id| VolumeId::parse(id).ok());
+    // AWS does not document whether a clone lists a snapshot. It has its source's later writes too,
+    // so no snapshot describes its data.
+    let snapshot = volume
+        .snapshot_id()
+        .and_then(|id| SnapshotId::parse(id).ok())
+        .filter(|_| cloned_from.is_none());
     Ok(Volume {
         id: VolumeId::parse(id)?,
         state: volume
@@ -54,9 +63,8 @@ pub(super) fn volume(volume: &types::Volume) -> Result<Volume, UnreadableEntry> 
             .and_then(|throughput| throughput.try_into().ok()),
         encrypted: volume.encrypted().unwrap_or(false),
         kms_key: volume.kms_key_id().map(str::to_owned),
-        snapshot: volume
-            .snapshot_id()
-            .and_then(|id| SnapshotId::parse(id).ok()),
+        snapshot,
+        cloned_from,
         attached_to: volume
             .attachments()
             .iter()

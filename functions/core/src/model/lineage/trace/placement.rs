@@ -17,7 +17,8 @@ impl<'a> Tracer<'a> {
     /// Moves to the line of these volumes, which the members use at `time`.
     ///
     /// A known volume continues its own line, and takes along any that are new, as a survivor does.
-    /// Without one, restored volumes fork their source's line. Blank ones show no move.
+    /// Without one, restored volumes fork their source's line. Blank ones and clones show no
+    /// move, so they discard no point.
     pub(super) fn follow_volumes(&mut self, volumes: &[VolumeOrigin<'a>], time: Timestamp) {
         match self.most_common_line(volumes) {
             Some(line) if self.is_repair(line) => self.move_to(line, time),
@@ -29,7 +30,7 @@ impl<'a> Tracer<'a> {
                 let line = self.begin_line(origin, time);
                 self.volumes.extend(volumes.iter().map(|it| (it.id, line)));
             }
-            None if volumes.iter().all(|volume| volume.is_blank) => {}
+            None if !volumes.iter().any(|volume| volume.is_restored) => {}
             None => self.fork(volumes, time),
         }
     }
@@ -89,7 +90,7 @@ impl<'a> Tracer<'a> {
         if source.is_some() {
             self.baselines[line] = self.inherited_baseline(line);
         }
-        for volume in volumes.iter().filter(|volume| !volume.is_blank) {
+        for volume in volumes.iter().filter(|volume| volume.is_restored) {
             self.volumes.insert(volume.id, line);
             self.forks.insert(volume.id, line);
         }

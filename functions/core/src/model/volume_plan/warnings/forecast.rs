@@ -119,6 +119,7 @@ fn listed_volume(
         kms_key: settings.kms_key.clone(),
         created: now,
         snapshot: new.snapshot.snapshot_id().cloned(),
+        cloned_from: None,
         attached_to: Vec::new(),
         attached_since: None,
         tags,
