@@ -10,6 +10,7 @@ use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::point::by_time::{is_usable, newest_at};
 use etcd_backup_core::model::point::time_limit::parse_at;
+use etcd_backup_core::model::time_input::format_as_typed;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::restore::RestoreService;
@@ -224,7 +225,7 @@ pub(super) fn resolve_saved_time(
         return Ok(None);
     }
     let at = parse_at(saved, time::now()).map_err(OperationError::invalid)?;
-    Ok(at.map(|at| at.to_string()))
+    Ok(saved.zip(at).map(|(input, at)| format_as_typed(input, at)))
 }
 
 /// Returns the cluster in `KOPS_CLUSTER_NAME`, if set.

@@ -1,6 +1,7 @@
 //! Scenarios for an operator who uses only the Lambda console's Test tab.
 
 mod cases;
+mod copied_volumes;
 mod current_settings;
 mod documented_events;
 mod incident;
@@ -8,6 +9,7 @@ mod journeys;
 mod late_undo;
 mod new_etcd;
 mod next_steps;
+mod one_member;
 pub(crate) mod operator;
 mod pasting;
 mod questions;
@@ -17,6 +19,7 @@ mod recommended_data;
 mod single_node;
 mod summary_model;
 mod typed_input;
+mod typed_minute;
 mod whole_cluster;
 mod zone_outages;
 mod zones;

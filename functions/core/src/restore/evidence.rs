@@ -17,6 +17,7 @@ use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::unfinished_recoveries;
 use crate::model::restores::finished::finished_restores;
 use crate::model::restores::in_progress::restores_in_progress;
@@ -35,6 +36,8 @@ pub(crate) struct EtcdClusterEvidence<'a> {
     pub catalog: DataCatalog,
     pub lifecycle: Lifecycle,
     pub has_unfinished_recovery: bool,
+    /// The records of all recoveries.
+    pub records: &'a [RecoveryRecord],
 }
 
 impl<'a> ClusterEvidence<'a> {
@@ -61,6 +64,7 @@ impl<'a> ClusterEvidence<'a> {
                     Lifecycle::Running
                 },
                 has_unfinished_recovery: recoveries.contains_key(id),
+                records: &snapshots.recoveries,
                 catalog: DataCatalog::new(id, &points, snapshots, volumes, now),
                 points,
             }
@@ -133,7 +137,7 @@ impl EtcdClusterEvidence<'_> {
     /// Returns whether the etcd cluster has no data to restore, and only blank, detached volumes.
     pub(crate) fn has_never_run(&self) -> bool {
         let volumes = &self.health.member_list.volumes;
-        let is_unused = |volume: &Volume| volume.snapshot.is_none() && !volume.is_attached();
+        let is_unused = |volume: &Volume| volume.was_created_blank() && !volume.is_attached();
         !volumes.is_empty()
             && volumes.iter().all(|(_, volume)| is_unused(volume))
             && self.catalog.recommend(&DataRequest::default()).is_none()

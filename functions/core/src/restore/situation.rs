@@ -35,6 +35,8 @@ pub(crate) struct Situation<'a> {
     pub request: &'a RestoreRequest,
     /// All etcd clusters that the event restores, if it is a joint one.
     pub parts: &'a [EtcdClusterId],
+    /// The requests of a joint event's other parts.
+    pub other_requests: &'a [&'a RestoreRequest],
     /// The data that the request asks for, however it is spelled.
     pub wanted: DataRequest,
     /// The scheduled copies that the request selects, if any.
@@ -84,6 +86,7 @@ impl<'a> Situation<'a> {
             evidence,
             request,
             parts,
+            other_requests: &[],
             wanted: normalize(request, selection),
             copies: request
                 .source_region

@@ -13,6 +13,7 @@ use etcd_backup_core::model::point::time_limit::check_rollback_time;
 use etcd_backup_operations::aws::time;
 
 use etcd_backup_core::model::restore_tags::id::RestoreId;
+use etcd_backup_core::model::time_input::format_as_typed;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::RestoreConfig;
 use etcd_backup_operations::restore::RestoreService;
@@ -215,7 +216,7 @@ impl CliCommand for PlanCommand {
             if is_new_cutover(&event) {
                 check_rollback_flag(at, time::now())?;
             }
-            event.at = Some(Slot::at(time).to_string());
+            event.at = Some(format_as_typed(at, Slot::at(time).time()));
             (event.recovery_point, event.next_at) = (None, None);
         }
         session.related =

@@ -10,6 +10,7 @@ mod points;
 mod recommend;
 #[cfg(test)]
 mod tests;
+mod typed_minute;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -21,6 +22,7 @@ pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
 use self::copies::{LocalHistory, own_copies};
 pub(crate) use self::entry::DataEntry;
 pub(crate) use self::recommend::{Answer, AnswerKind, DataRequest, Recommendation};
+pub(crate) use self::typed_minute::minute_question;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::{Volume, is_blank};

@@ -7,10 +7,9 @@ use super::problem::{DuplicateData, MemberProblem};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
-use crate::model::lineage::MAX_IGNORED_RUN;
-use crate::model::members::MemberList;
 use crate::model::members::data::latest_point_with_data;
 use crate::model::members::lost::MemberLoss;
+use crate::model::members::{DuplicateChoice, MemberList};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::restores::in_progress::InProgressRestore;
@@ -111,35 +110,23 @@ impl MemberHistory<'_> {
         self.points.iter().find(|point| point.is_valid())
     }
 
-    /// etcd ran on the member's volume in the last backup before it had several, or else on one that
-    /// was restored since.
     fn duplicate_data(&self, member: &Member) -> Option<DuplicateData> {
-        let mut points = self.points.iter();
-        let point = points.find(|point| !point.ambiguous_members().contains(member))?;
-        let last = *point.started_snapshots().get(member)?;
-        let volumes = self.member_list.volumes.iter();
-        let own = volumes
-            .filter(|(owner, _)| owner == member)
-            .map(|(_, it)| it);
-        let candidates = own.clone().filter(|volume| {
-            let is_restored_since = volume.snapshot.is_some() && volume.created > last.started;
-            volume.id == last.volume.id || is_restored_since
-        });
-        let earlier = candidates.max_by_key(|volume| volume.created)?.id.clone();
-        let newest = self.points.first()?.slot;
-        for other in own.filter(|volume| volume.id != earlier) {
-            if let Some(since) = other.attached_since.map(Slot::at)
-                && newest.since(since) > MAX_IGNORED_RUN
-            {
-                let attached = other.id.clone();
-                return Some(DuplicateData::Diverged {
-                    earlier,
-                    attached,
-                    since,
-                });
-            }
+        let members = self.member_list;
+        let own = members.volumes.iter().filter(|(owner, _)| owner == member);
+        let own: Vec<&Volume> = own.map(|(_, volume)| *volume).collect();
+        match members.choose_duplicate(member, &own, self.points, self.records) {
+            DuplicateChoice::Keep(volume) => Some(DuplicateData::Newer(volume.id.clone())),
+            DuplicateChoice::Diverged {
+                earlier,
+                attached,
+                since,
+            } => Some(DuplicateData::Diverged {
+                earlier: earlier.id.clone(),
+                attached: attached.id.clone(),
+                since,
+            }),
+            DuplicateChoice::Unknown => None,
         }
-        Some(DuplicateData::Newer(earlier))
     }
 
     /// Returns the problem to report if an unfinished restore is creating the member's missing
@@ -176,16 +163,19 @@ impl MemberHistory<'_> {
         })
     }
 
-    /// Returns whether the volume was created from one of the member's own snapshots, or assigned
-    /// to it by a recovery or undo.
+    /// Returns whether the volume was created from one of the member's own snapshots or volumes, or
+    /// assigned to it by a recovery or undo.
     fn is_restored(&self, member: &Member, volume: &Volume) -> bool {
-        let is_from_own_snapshot = self
+        let has_own_data = self
             .points
             .iter()
             .flat_map(|point| &point.snapshots)
             .filter(|snapshot| snapshot.member_ref.member == *member)
-            .any(|snapshot| volume.snapshot.as_ref() == Some(&snapshot.id));
-        is_from_own_snapshot
+            .any(|snapshot| {
+                volume.snapshot.as_ref() == Some(&snapshot.id)
+                    || volume.cloned_from.as_ref() == Some(&snapshot.volume.id)
+            });
+        has_own_data
             || self
                 .records
                 .iter()

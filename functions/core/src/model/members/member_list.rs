@@ -47,6 +47,8 @@ pub(crate) struct MemberList<'a> {
     /// volume shows that the kops cluster has not been deleted since this time. Set only for
     /// `main`.
     alive_since: Option<Timestamp>,
+    /// All listed volumes, including retired ones and those of other etcd clusters.
+    pub(super) all_volumes: &'a [Volume],
 }
 
 impl<'a> MemberList<'a> {
@@ -78,6 +80,7 @@ impl<'a> MemberList<'a> {
             volumes,
             leftover,
             alive_since: alive_since(etcd_cluster, all_volumes),
+            all_volumes,
         }
     }
 

@@ -4,6 +4,7 @@
 // Evidence.
 mod confirmed_outage;
 pub(crate) mod data;
+mod duplicates;
 mod evidence;
 mod fault;
 pub(crate) mod fresh;
@@ -26,6 +27,7 @@ mod remedy;
 pub(crate) mod untagged;
 
 pub(crate) use assessment::MembershipHealth;
+pub(crate) use duplicates::DuplicateChoice;
 pub use fault::HealthFault;
 pub(crate) use fault::HealthSignals;
 pub(crate) use member_list::{MemberList, TagCorrections};

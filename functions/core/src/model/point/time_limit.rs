@@ -12,8 +12,9 @@ use super::recovery_point::RecoveryPoint;
 use super::usable::is_at_or_before;
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::slot::{MAX_CLOCK_SKEW, Slot};
-use crate::model::time_input::parse_time;
-use crate::model::time_input::{ParseTimeError, parse_rollback_time};
+use crate::model::time_input::{
+    ParseTimeError, TypedMinute, format_as_typed, parse_rollback_time, parse_time,
+};
 
 /// Parses an event's `at` field. A time without an offset is in UTC.
 pub fn parse_at(input: Option<&str>, now: Timestamp) -> Result<Option<Timestamp>, Text> {
@@ -42,15 +43,20 @@ pub fn check_rollback_time(input: Option<&str>, now: Timestamp) -> Result<(), Te
     }
 }
 
+/// Returns the minute that an event's `at` names, if it has no seconds.
+pub(crate) fn typed_minute(input: Option<&str>, now: Timestamp) -> Option<TypedMinute> {
+    TypedMinute::of(input?, parse_at(input, now).ok()??)
+}
+
 fn time_error(field: FieldName, input: &str, reason: &ParseTimeError) -> Text {
     field_error(field, format!("`{}` {reason}", printable::value(input)))
 }
 
 /// Resolves a valid event's relative times, which would otherwise be later in each suggested event.
 pub(crate) fn with_absolute_times(mut event: Event, now: Timestamp) -> Event {
-    for field in [&mut event.at, &mut event.next_at] {
-        if let Ok(Some(time)) = parse_at(field.as_deref(), now) {
-            *field = Some(time.to_string());
+    for field in [&mut event.at, &mut event.next_at].into_iter().flatten() {
+        if let Ok(Some(time)) = parse_at(Some(field), now) {
+            *field = format_as_typed(field, time);
         }
     }
     for part in event.also.iter_mut().flatten() {

@@ -1,5 +1,6 @@
 //! Parses user-supplied times.
 
+mod minute;
 mod normalize;
 #[cfg(test)]
 mod tests;
@@ -12,6 +13,7 @@ use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{Timestamp, ToSpan};
 
+pub use self::minute::{TypedMinute, format_as_typed};
 use self::normalize::normalize_date;
 
 /// How far the operator's clock may be ahead.
@@ -77,8 +79,7 @@ pub fn parse_time(
     now: Timestamp,
     zone: Option<&TimeZone>,
 ) -> Result<Timestamp, ParseTimeError> {
-    let words: Vec<&str> = text.split_whitespace().collect();
-    let text = normalize_date(&words.join(" ").to_ascii_uppercase());
+    let text = normalize_input(text);
     if text == "NOW" {
         return Ok(now);
     }
@@ -119,6 +120,11 @@ pub fn parse_time(
         [first, second] => Err(ParseTimeError::DstOverlap(first, second)),
         _ => Err(ParseTimeError::DstGap),
     }
+}
+
+fn normalize_input(text: &str) -> String {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    normalize_date(&words.join(" ").to_ascii_uppercase())
 }
 
 /// Parses the time to which etcd goes back, and refuses one that was probably not meant. A local

@@ -290,3 +290,30 @@ fn rollback_refuses_only_times_that_were_probably_not_meant() {
         );
     }
 }
+
+#[test]
+fn only_a_time_of_day_without_seconds_names_a_minute() {
+    let now = "2026-12-25T20:00:00Z";
+    for (input, names_minute) in [
+        ("19:00", true),
+        ("7 p.m.", true),
+        ("2026-12-25 19:00 CET", true),
+        ("2026-12-25T19:00+05:30", true),
+        ("December 25, 2026, 19:00 (UTC+01:00)", true),
+        ("2026-12-25 19:00 UTC (1h ago)", true),
+        ("19:00:00", false),
+        ("2026-12-25T19:00:00Z", false),
+        ("2026-12-25 19:00:00 +01:00", false),
+        ("2h ago", false),
+        ("now", false),
+        ("1798225200", false),
+    ] {
+        let time = parse_in_zone(input, now, BERLIN).unwrap();
+        let minute = TypedMinute::of(input, time);
+        assert_eq!(minute.is_some(), names_minute, "{input}");
+
+        let passed_on = format_as_typed(input, time);
+        assert_eq!(parse_in_zone(&passed_on, now, NEW_YORK), Ok(time));
+        assert_eq!(TypedMinute::of(&passed_on, time), minute);
+    }
+}

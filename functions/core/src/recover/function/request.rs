@@ -10,8 +10,7 @@ use jiff::Timestamp;
 use crate::model::ec2::fields::with_field_name;
 use crate::model::ec2::ids::{Cluster, EtcdCluster, Member};
 use crate::model::ec2::scope::ClusterSet;
-use crate::model::point::time_limit::check_rollback_time;
-use crate::model::point::time_limit::parse_at;
+use crate::model::point::time_limit::{check_rollback_time, parse_at, typed_minute};
 use crate::model::volume_plan::overrides::parse_kms_key;
 use crate::recover::proposal::request::{RecoveryRequest, parse_initialization_rate};
 use crate::recover::replacement::ReplacementRequest;
@@ -59,6 +58,7 @@ impl RecoverEventOptions {
             unlikely_time: check_rollback_time(event.at.as_deref(), now)
                 .err()
                 .filter(|_| event.id.is_none()),
+            typed_minute: typed_minute(event.at.as_deref(), now).filter(|_| event.id.is_none()),
             initialization_rate: with_field_name(
                 field!(recover.initialization_rate),
                 rate.transpose(),

@@ -16,6 +16,7 @@ mod anchor;
 mod candidates;
 pub(super) mod check;
 mod damaged;
+mod minute;
 mod newer_backup;
 mod pending;
 mod planning;

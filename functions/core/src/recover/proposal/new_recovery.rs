@@ -8,6 +8,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
 use super::anchor::create_record;
+use super::minute::ensure_time_is_unambiguous;
 use super::outcome::{ProposalError, ProposalOutcome};
 use super::pending::ensure_no_awaited_point;
 use super::planning::{EtcdRecoveryPlan, plan};
@@ -44,6 +45,7 @@ pub(super) fn propose_new_recovery(
         return Err(Refusal::invalid(reason).into());
     }
     refuse_failover(proposer)?;
+    ensure_time_is_unambiguous(proposer)?;
     let SelectedTargets {
         restored,
         unrestored,

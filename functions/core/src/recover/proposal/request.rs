@@ -13,6 +13,7 @@ use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::time_input::TypedMinute;
 use crate::recover::points::MAIN;
 
 /// The options for a recovery, an undo or a readiness check.
@@ -29,6 +30,8 @@ pub struct RecoveryRequest {
     pub at: Option<Timestamp>,
     /// Why `at` was probably not meant, if so. That refuses a new recovery, but not a resumed one.
     pub unlikely_time: Option<Text>,
+    /// The minute of `at`, if it had no seconds. That too concerns only a new recovery.
+    pub typed_minute: Option<TypedMinute>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     pub initialization_rate: Option<u32>,
     /// The key that encrypts the new volumes, or `snapshot`.

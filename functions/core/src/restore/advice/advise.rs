@@ -13,6 +13,8 @@ pub(crate) enum Suggestion {
     Plan(Box<Offer>),
     /// Choose between a new etcd's data and the data that it replaced.
     Question(Box<Question>),
+    /// Say which recovery point a time without seconds means.
+    WhichPoint(Text),
     /// Repair it, or restore another etcd cluster instead.
     NoRestore(Text),
     /// Make a decision, or continue with another restore.

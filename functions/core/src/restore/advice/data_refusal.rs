@@ -5,6 +5,7 @@ use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::{field, text};
 
 use super::advise::Suggestion;
+use super::offer::Keep;
 use super::suggestion::{
     better_data, is_discarded, is_refused, restores_as_recommended, use_copies,
 };
@@ -27,7 +28,11 @@ pub(super) fn data_refusal(
     let is_claimed = is_refused(refusals, RefusalKind::MemberClaimed);
     let has_question = match suggestion {
         Suggestion::Question(_) => is_open,
-        Suggestion::Plan(offer) => offer.loss.is_some() && (is_open || is_claimed),
+        Suggestion::WhichPoint(_) => true,
+        Suggestion::Plan(offer) => offer
+            .loss
+            .as_ref()
+            .is_some_and(|loss| is_open || is_claimed || matches!(loss.keep, Keep::Repair(_))),
         Suggestion::NoRestore(_) | Suggestion::Other(_) => false,
     };
     if has_question {

@@ -125,7 +125,7 @@ impl Suggestion {
         match self {
             Self::Plan(offer) => describe_offers(slice::from_ref(&offer), &choice.joining(&offer)),
             Self::Question(question) => question.ask(&choice),
-            Self::NoRestore(advice) | Self::Other(advice) => advice,
+            Self::WhichPoint(advice) | Self::NoRestore(advice) | Self::Other(advice) => advice,
         }
     }
 }

@@ -8,8 +8,8 @@ use std::mem::discriminant;
 
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::humanize::{etcd_clusters, members};
-use etcd_backup_contract::restore::Event;
-use etcd_backup_contract::{text, verify};
+use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::{links, text, verify};
 
 use super::offer::{Advisor, Keep, Loss, Offer};
 use crate::model::catalog::{DataEntry, DataRequest};
@@ -20,9 +20,13 @@ use crate::model::kops::zone_outage::ZoneOutage;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::members::replacement::TaggedVolume;
+use crate::model::members::{DuplicateChoice, MemberList};
 use crate::model::point::advice::verify_event;
+use crate::model::raft::quorum;
 use crate::model::volume_plan::newer_data::awaited_point;
+use crate::model::volume_plan::source::RestoreSources;
 use crate::restore::evidence::EtcdClusterEvidence;
+use crate::restore::situation::Situation;
 
 impl Advisor<'_> {
     /// Returns the request as the operator made it, if restoring `selected` needs their decision.
@@ -40,7 +44,7 @@ impl Advisor<'_> {
             event.source_region = Some(region.to_string());
         }
         let loss = self
-            .data_on_volumes(evidence, selected, &event)
+            .data_on_volumes(evidence, &event)
             .or_else(|| self.skipped_point(evidence, selected, &event))?;
         Some(Offer {
             loss: Some(loss),
@@ -48,21 +52,17 @@ impl Advisor<'_> {
         })
     }
 
-    fn data_on_volumes(
-        &self,
-        evidence: &EtcdClusterEvidence<'_>,
-        selected: &DataEntry,
-        event: &Event,
-    ) -> Option<Loss> {
+    fn data_on_volumes(&self, evidence: &EtcdClusterEvidence<'_>, event: &Event) -> Option<Loss> {
         if event.replace == Some(true) || self.copied_from.is_some() {
             return None;
         }
         let health = &evidence.health;
-        let duplicates = find_duplicates(evidence, selected);
+        let duplicates = find_duplicates(evidence);
         let (kept, keep): (Vec<&Volume>, Keep) = if !duplicates.is_empty() {
-            let others = duplicates.iter().flat_map(|(_, others)| others);
-            let untag = others.map(|volume| TaggedVolume::new(volume).untag_command());
-            let kept = duplicates.iter().map(|(kept, _)| *kept);
+            let untag = duplicates
+                .iter()
+                .map(|(member, kept)| untag_others(&health.member_list, member, kept));
+            let kept = duplicates.iter().flat_map(|(_, kept)| kept).copied();
             (kept.collect(), Keep::Untag(Text::join(untag, ", ")))
         } else if health.can_rebuild() {
             let (survivors, volumes) = (health.survivors(), health.member_list.volumes.iter());
@@ -143,39 +143,92 @@ impl Advisor<'_> {
     }
 }
 
-/// Returns the volume that continues the selected data, and its duplicates, for each member that
-/// has several volumes.
-fn find_duplicates<'a>(
-    evidence: &EtcdClusterEvidence<'a>,
-    selected: &DataEntry,
-) -> Vec<(&'a Volume, Vec<&'a Volume>)> {
-    let health = &evidence.health;
+/// Returns the volumes that may have the latest data, for each member that has several volumes.
+fn find_duplicates<'a>(evidence: &EtcdClusterEvidence<'a>) -> Vec<(Member, Vec<&'a Volume>)> {
+    let (health, points) = (&evidence.health, &evidence.points);
     let mut found = Vec::new();
     for member in health.names() {
-        let snapshot = selected.members.get(&member).map(|it| &it.snapshot);
-        let mut backups = evidence.points.iter().flat_map(|point| &point.snapshots);
-        let backup = backups.find(|backup| Some(&backup.id) == snapshot);
         let is_damaged = |volume| {
             let cluster = &health.etcd_cluster.cluster;
             let fault = health
                 .signals
-                .detect_fault(cluster, &member, volume, &evidence.points);
+                .detect_fault(cluster, &member, volume, points);
             fault.is_some_and(|fault| fault.is_damaged())
         };
-        let intact = health
+        let intact: Vec<&Volume> = health
             .duplicates_with_data()
-            .filter(|(it, volume)| *it == member && !is_damaged(volume));
-        let kept = intact.map(|(_, volume)| *volume).max_by_key(|volume| {
-            let is_restored_from_it = snapshot.is_some() && volume.snapshot.as_ref() == snapshot;
-            let is_its_source = backup.is_some_and(|backup| backup.volume.id == volume.id);
-            (is_restored_from_it, is_its_source, volume.is_attached())
-        });
-        let Some(kept) = kept else { continue };
-        let all = health.member_list.volumes.iter();
-        let others = all.filter(|(it, volume)| *it == member && volume.id != kept.id);
-        found.push((kept, others.map(|(_, volume)| *volume).collect()));
+            .filter(|(it, volume)| *it == member && !is_damaged(volume))
+            .map(|(_, volume)| *volume)
+            .collect();
+        if intact.is_empty() {
+            continue;
+        }
+        let members = &health.member_list;
+        let kept = match members.choose_duplicate(&member, &intact, points, evidence.records) {
+            DuplicateChoice::Keep(volume) => vec![volume],
+            DuplicateChoice::Diverged { .. } | DuplicateChoice::Unknown => intact,
+        };
+        found.push((member, kept));
     }
     found
+}
+
+/// Returns the commands that leave the member with one volume, for each that it may `keep`.
+fn untag_others(members: &MemberList<'_>, member: &Member, keep: &[&Volume]) -> Text {
+    let commands = |kept: &Volume| {
+        let all = members.volumes.iter();
+        let others = all.filter(|(owner, other)| owner == member && other.id != kept.id);
+        let untag = others.map(|(_, other)| TaggedVolume::new(other).untag_command());
+        Text::join(untag, ", ")
+    };
+    if let [only] = keep {
+        return commands(only);
+    }
+    let options = keep.iter().map(|kept| {
+        let id = &kept.id;
+        text!["only if etcd last ran on {id}, ", commands(kept)]
+    });
+    Text::join(options, ", or ")
+}
+
+/// Turns an offer into a question if it widens a request for a minority's snapshots to members that
+/// need no restore, and would take along a `replace` that was only meant for that minority. Without
+/// one, the offer itself explains the rollback.
+pub(super) fn ask_before_widening(
+    offer: Offer,
+    situation: &Situation<'_>,
+    sources: &RestoreSources<'_>,
+) -> Offer {
+    let Some(diagnosis) = &situation.diagnosis else {
+        return offer;
+    };
+    let named: BTreeSet<Member> = sources.restored_members().cloned().collect();
+    let others = &diagnosis.health.survivors() - &named;
+    let is_for_minority = !situation.request.selector.snapshot_ids().is_empty()
+        && named.len() < quorum(sources.expected.len());
+    let needs_restore = situation.needs_restore() || situation.is_failover();
+    if !situation.request.replace || !is_for_minority || needs_restore || others.is_empty() {
+        return offer;
+    }
+
+    let id = &sources.etcd_cluster;
+    let repair = text![
+        "give a failed member a blank volume instead (",
+        links::ONE_MEMBER_LOST,
+        "). For the steps, ",
+        Remedy::send(id.event(Mode::List))
+    ];
+    let (name, named, others) = (etcd_clusters([&id.name]), members(named), members(others));
+    let loss = Loss {
+        finding: text!["of {others} of {name}, which a restore of {named} must roll back too"],
+        keep: Keep::Repair(repair.and(diagnosis.nodes.replacement_offer())),
+        accept: offer.event,
+    };
+    Offer {
+        explanations: offer.explanations,
+        loss: Some(loss),
+        ..Offer::new(id, situation.resolved.original())
+    }
 }
 
 /// Words the first of these offers' questions, for all etcd clusters that have the same one.
@@ -211,6 +264,7 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
             };
             text![wait, commands::recover(&first.etcd_cluster.cluster)]
         }
+        Keep::Repair(advice) => advice.clone(),
         Keep::Wait => text!["wait a few minutes, and then ", Remedy::send(undecided)],
         Keep::Verify(slot) => {
             let verify = verify::Event {
@@ -221,13 +275,17 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
             text!["verify that point first: ", Remedy::send(verify)]
         }
     };
+    let alternative = match first_loss.keep {
+        Keep::Repair(_) => "roll back all members",
+        _ => "restore a point",
+    };
     let findings = Text::join(losses.iter().map(|loss| &loss.finding), ", and ");
     Some(Text::from_steps([
         text!["Decide whether to keep the newer data ", findings],
         text![
             "To keep it, ",
             keep,
-            ". To restore a point instead, which loses all later writes, ",
+            ". To {alternative} instead, which loses all later writes, ",
             Remedy::send(Event::join(accepting)?)
         ],
     ]))

@@ -17,4 +17,5 @@ mod skipped;
 pub(super) mod split_zones;
 pub(super) mod steps;
 mod suggestion;
+mod typed_minute;
 pub(super) mod zone_outage;

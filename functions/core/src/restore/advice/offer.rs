@@ -49,6 +49,8 @@ pub(super) enum Keep {
         /// Whether `recover` would be refused until a zone is back.
         awaits_zone: bool,
     },
+    /// Replace a failed member while the others keep running, with this advice.
+    Repair(Text),
     Wait,
     Verify(Slot),
 }

@@ -11,9 +11,11 @@ use etcd_backup_contract::{field, humanize, text};
 
 use super::advise::Suggestion;
 use super::diagnosis::untagged_volumes;
+use super::loss::ask_before_widening;
 use super::offer::{self, Offer};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
+use super::typed_minute::ask_about_minute;
 use super::zone_outage;
 use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
 use crate::model::kops::discovery::live_member_volumes;
@@ -41,6 +43,9 @@ pub(super) fn suggest(
             Remedy::send(id.event(Mode::List))
         ]));
     }
+    if let Some(question) = ask_about_minute(situation) {
+        return Some(question);
+    }
     // A repair would also start etcd on what may be stale data.
     if is_refused(refusals, RefusalKind::AmbiguousHistory) {
         return None;
@@ -65,7 +70,14 @@ pub(super) fn suggest(
         return Some(offer.into());
     }
     match best {
-        Some(best) => Some(offer_better_data(&best, situation, selection).into()),
+        // The search keeps the request as it is.
+        Some(best) if best.is_searching => {
+            Some(offer_better_data(&best, situation, selection).into())
+        }
+        Some(best) => {
+            let offer = offer_better_data(&best, situation, selection);
+            Some(ask_before_widening(offer, situation, &selection.sources).into())
+        }
         None if is_discarded(situation, selection) => Some(Suggestion::Other(text![
             "Decide whether you want this data. It was discarded, but no other is usable. To \
              restore it anyway, put its time in ",
@@ -115,6 +127,9 @@ pub(super) fn suggest_without_plan(
     situation: &Situation<'_>,
     others: &OtherEtcdClusters,
 ) -> Option<Suggestion> {
+    if let Some(question) = ask_about_minute(situation) {
+        return Some(question);
+    }
     if let HistoryChoice::Both(copies) = situation.history() {
         return Some(Suggestion::Other(other_history::question(
             situation, copies,

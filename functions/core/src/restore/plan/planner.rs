@@ -49,7 +49,7 @@ pub fn plan(
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
-    plan_part(observed, request, &[], settings, now)
+    plan_part(observed, request, &[], &[], settings, now)
 }
 
 /// Plans each etcd cluster's part of an event from its own observation.
@@ -71,9 +71,11 @@ pub fn plan_parts(
         let conflict = targets[index]
             .as_ref()
             .and_then(|own| find_conflict(own, earlier));
+        let mut others: Vec<&RestoreRequest> = parts.iter().map(|(_, it)| *it).collect();
+        others.remove(index);
         plans.push(match conflict {
             Some(refusal) => Err(refusal),
-            None => plan_part(observed, request, &all, settings, now),
+            None => plan_part(observed, request, &all, &others, settings, now),
         });
     }
     if parts.len() == 1 {
@@ -122,6 +124,7 @@ fn plan_part(
     observed: &RestoreObservation,
     request: &RestoreRequest,
     parts: &[EtcdClusterId],
+    other_requests: &[&RestoreRequest],
     settings: &RestoreSettings,
     now: Timestamp,
 ) -> Result<RestorePlan, Refusal> {
@@ -140,7 +143,7 @@ fn plan_part(
         settings,
         now,
     );
-    let situation = Situation::new(
+    let mut situation = Situation::new(
         &history,
         &observed.snapshots,
         &evidence,
@@ -149,6 +152,7 @@ fn plan_part(
         settings,
         now,
     );
+    situation.other_requests = other_requests;
     match selection {
         Ok(selection) => plan_selection(&situation, &selection),
         Err(refusal) => Err(with_undo(with_advice(refusal, &situation))),

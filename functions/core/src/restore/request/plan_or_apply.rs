@@ -19,8 +19,7 @@ use super::validated::{
 use crate::model::ec2::fields::{parse_etcd_cluster_id, parse_source_region, parse_zone};
 use crate::model::ec2::ids::Zone;
 use crate::model::ec2::scope::ClusterSet;
-use crate::model::point::time_limit::check_rollback_time;
-use crate::model::point::time_limit::parse_time_field;
+use crate::model::point::time_limit::{check_rollback_time, parse_time_field, typed_minute};
 use crate::model::restore_tags::id::RestoreId;
 
 /// The maximum clock skew allowed between two Lambda functions.
@@ -42,12 +41,14 @@ pub(super) fn plan_request(
     reject_apply_only_fields(event, &selector)?;
     if !should_cut_over(event) {
         reject_retirement_fields(event, no_cutover_text())?;
-    } else if event.id.is_none() {
-        check_rollback_time(event.at.as_deref(), now)?;
     }
+    let is_new_cutover = should_cut_over(event) && event.id.is_none();
+    let rollback_time = event.at.as_deref().filter(|_| is_new_cutover);
+    check_rollback_time(rollback_time, now)?;
     Ok(RestoreRequest {
         id,
         is_main_implied: event.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
+        typed_minute: typed_minute(rollback_time, now),
         next_at: selector.time_limit().or(parse_next_at(event, now)?),
         selector,
         source_region: parse_source_region(event.source_region.as_deref())?,
@@ -95,6 +96,7 @@ pub(super) fn apply_request(
         id,
         selector,
         is_main_implied: false,
+        typed_minute: None,
         next_at: parse_next_at(event, now)?,
         source_region: parse_source_region(event.source_region.as_deref())?,
         zone: parse_optional_zone(event)?,

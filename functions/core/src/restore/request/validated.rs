@@ -11,6 +11,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags::Membership;
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::time_input::TypedMinute;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 
 /// A validated request to the `restore` function, by mode.
@@ -52,6 +53,8 @@ pub struct RestoreRequest {
     pub source_region: Option<Region>,
     /// Whether the event names no etcd cluster and no snapshot, so that `main` is only a default.
     pub is_main_implied: bool,
+    /// The minute of the time limit, if a new cutover's event gave it without seconds.
+    pub typed_minute: Option<TypedMinute>,
     /// The time limit that the next etcd cluster inherits.
     pub next_at: Option<Timestamp>,
     /// A zone other than the recorded one, for a single member.

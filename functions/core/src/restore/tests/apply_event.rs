@@ -168,7 +168,12 @@ proptest! {
         // The apply request also produces the same plan.
         let applied = plan(&apply_request).expect("a plan");
         prop_assert_eq!(&applied.members, &planned.members);
-        prop_assert_eq!(&applied.refusals, &planned.refusals);
+        // Only a plan asks a question, which replaces the refusals that would answer it.
+        if planned.refusals.iter().any(|it| it.kind == RefusalKind::ChoiceRequired) {
+            prop_assert!(applied.refusals.iter().any(|it| it.kind == RefusalKind::MemberRollback));
+        } else {
+            prop_assert_eq!(&applied.refusals, &planned.refusals);
+        }
         prop_assert_eq!(applied.apply, planned.apply);
     }
 

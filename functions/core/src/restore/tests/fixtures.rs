@@ -267,6 +267,7 @@ impl RestoreRequest {
             source_region: None,
             zones: BTreeMap::new(),
             is_main_implied: false,
+            typed_minute: None,
             next_at: None,
             id: id(),
             selector: SourceSelector::Point {

@@ -137,7 +137,7 @@ fn move_back_is_warned_about_and_stays_in_suggestions() {
     let plan = plan_restore(&request, volumes_after_move(), snapshots());
     assert!(warns_of_difference(&plan));
     let suggestion = plan.advice.suggestion.unwrap();
-    let Some(Request::Restore(event)) = suggestion.requests().next() else {
+    let Some(Request::Restore(event)) = suggestion.requests().last() else {
         panic!("{suggestion:?}")
     };
     assert_eq!(event.zones.as_ref().unwrap()["a"], OLD_ZONE);

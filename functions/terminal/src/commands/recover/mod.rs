@@ -9,7 +9,10 @@ mod screen;
 use clap::Args;
 use etcd_backup_contract::field;
 use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::recover::Event;
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, Member};
+use etcd_backup_core::model::ec2::slot::Slot;
+use etcd_backup_core::model::time_input::{TypedMinute, format_as_typed};
 use etcd_backup_core::model::volume_plan::overrides::parse_kms_key;
 use etcd_backup_core::recover::{self, RecoveryRequest, Response, parse_initialization_rate};
 use etcd_backup_etcd::etcd_manager::StoreTemplate;
@@ -174,8 +177,11 @@ impl RecoverCommand {
         }
         // The function gets an absolute time, and cannot tell that it had no date.
         self.check_time()?;
-        flags.at = self.resolve_time(session)?;
-        remote::recover(flags, self.confirmation_mode(), session).await
+        let request = Event {
+            at: self.absolute_time(self.resolve_time(session)?),
+            ..flags.into()
+        };
+        remote::recover(request, self.confirmation_mode(), session).await
     }
 
     /// Resolves the cluster and the settings, and builds the request.
@@ -197,6 +203,7 @@ impl RecoverCommand {
             etcd_clusters: self.etcd_cluster.iter().cloned().collect(),
             at,
             unlikely_time: self.check_time().err().map(|error| error.message),
+            typed_minute: at.and_then(|at| TypedMinute::of(self.at.as_ref()?, at)),
             initialization_rate: self.initialization_rate,
             kms_key: self.kms_key.clone(),
             replace: self.replace,
@@ -258,12 +265,16 @@ impl RecoverCommand {
             .map(|input| session.parse_time(flag::AT, input, time::now()))
             .transpose()?;
         // Use an absolute time, so that rerunning the command selects the same point.
-        session.related.current = session
-            .related
-            .current
-            .clone()
-            .flag(flag::AT, at.map(|at| at.strftime("%FT%TZ")));
+        session.related.current = session.related.current.clone().flag(
+            flag::AT,
+            self.absolute_time(at.map(|at| Slot::at(at).time())),
+        );
         Ok(at)
+    }
+
+    /// Formats the parsed `--at` for a later command or event.
+    fn absolute_time(&self, at: Option<Timestamp>) -> Option<String> {
+        Some(format_as_typed(self.at.as_ref()?, at?))
     }
 
     fn check_time(&self) -> Result<(), OperationError> {

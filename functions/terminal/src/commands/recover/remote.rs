@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use etcd_backup_contract::advice::Remedy;
-use etcd_backup_contract::recover::{Event, MemberReplacement, Outcome, Recover, Response};
+use etcd_backup_contract::recover::{Event, MemberReplacement, Outcome, Response};
 use etcd_backup_contract::text;
 use etcd_backup_operations::sink::ProgressUpdate;
 use etcd_backup_operations::{OperationError, OperationErrorKind, Sink};
@@ -20,11 +20,11 @@ const POLL_INTERVAL: Duration = Duration::from_secs(3);
 const RETRY_TIMEOUT: Duration = Duration::from_mins(3);
 
 pub(super) async fn recover(
-    flags: Recover,
+    request: Event,
     mode: ConfirmationMode,
     session: &CliSession,
 ) -> Result<Response, OperationError> {
-    let Some(plan) = run_until_ctrl_c(plan_and_confirm(flags, mode, session)).await else {
+    let Some(plan) = run_until_ctrl_c(plan_and_confirm(request, mode, session)).await else {
         return Err(OperationError::external(text![
             "interrupted. At most, temporary snapshots were created, which the next plan uses or \
              deletes. To continue, ",
@@ -55,13 +55,13 @@ pub(super) fn is_in_progress(response: &Response) -> bool {
 /// Requests a plan and prompts for confirmation. The response has an `apply` event only if the
 /// operator confirmed it.
 async fn plan_and_confirm(
-    flags: Recover,
+    request: Event,
     mode: ConfirmationMode,
     session: &CliSession,
 ) -> Result<Response, OperationError> {
     let event = Event {
         dry_run: (!mode.can_confirm()).then_some(true),
-        ..flags.into()
+        ..request
     };
     let plan = wait_for_plan(&event, session).await?;
     if plan.outcome != Outcome::Planned {
