@@ -113,6 +113,22 @@ async fn save_never_overwrites_undo_event() {
     );
 }
 
+/// Only root can create a file for another user, and root may change any such file's mode. So this
+/// uses one that Linux lets a process write, but nobody `chmod` (`proc_setattr`, `fs/proc/base.c`).
+#[tokio::test]
+async fn file_that_cannot_be_made_private_is_refused_before_the_apply() {
+    let account = LocalAws::account();
+    let shell = shell_with_plans(&account).await;
+    let before = account.volumes().await;
+
+    let refused = shell.run("apply events.json --save /proc/self/comm").await;
+
+    assert_eq!(account.volumes().await, before, "{refused:?}");
+    assert_eq!(refused.code, 2, "{refused:?}");
+    shell.run_json("apply events.json --save new.json").await;
+    assert_eq!(shell.run_json("undo new.json").await["outcome"], "undone");
+}
+
 #[tokio::test]
 async fn save_overwrites_other_files_and_supports_symlinks_and_pipes() {
     let shell = TestShell::new(&LocalAws::account());

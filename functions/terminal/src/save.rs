@@ -23,7 +23,7 @@ pub(super) struct SaveFile {
 }
 
 impl SaveFile {
-    /// Creates the temporary file. Fails early if `path` is not writable.
+    /// Creates the temporary file. Fails early if `path` cannot be written, or made private.
     pub(super) fn create(path: &Path) -> io::Result<Self> {
         let file = match fs::metadata(path) {
             // Do not test a pipe, because opening and closing it would send EOF to its reader.
@@ -31,7 +31,8 @@ impl SaveFile {
             Ok(_) => OpenOptions::new()
                 .append(true)
                 .open(path)
-                .and_then(|_| temp_file_beside(path).or_else(|_| tempfile::tempfile())),
+                .and_then(|_| make_private(path))
+                .and_then(|()| temp_file_beside(path).or_else(|_| tempfile::tempfile())),
             Err(_) => temp_file_beside(path),
         };
         Ok(Self {
@@ -52,7 +53,7 @@ impl SaveFile {
         self.file.rewind()?;
         // The mode in the options applies only to a new file.
         if self.path.is_file() {
-            fs::set_permissions(&self.path, Permissions::from_mode(OWNER_ONLY))?;
+            make_private(&self.path)?;
         }
         let mut saved = owner_only_options()
             .create(true)
@@ -61,6 +62,14 @@ impl SaveFile {
         io::copy(&mut self.file, &mut saved)?;
         Ok(())
     }
+}
+
+/// Only a file's owner may change its mode, even if others may write to it.
+fn make_private(path: &Path) -> io::Result<()> {
+    fs::set_permissions(path, Permissions::from_mode(OWNER_ONLY)).map_err(|error| {
+        let message = format!("cannot make the file private: {error}. Save to a new file instead");
+        io::Error::new(error.kind(), message)
+    })
 }
 
 fn owner_only_options() -> OpenOptions {
