@@ -1,7 +1,8 @@
 //! Tests restores while another restore, kops or an operator changes the same members. A member
 //! must never be claimed by more than one volume.
 
-use scenarios::RawVolume;
+use scenarios::cli::TestShell;
+use scenarios::{RawVolume, stack, wait};
 
 use super::*;
 
@@ -312,4 +313,38 @@ async fn apply_undone_before_tagging_reverts_its_tags() {
     let error = undo_during_stalled_apply(&account, 1).await;
     assert_eq!(claimants(&account, "a").await.len(), 1, "{error}");
     assert_volumes_unchanged(&account, &before).await;
+}
+
+#[tokio::test]
+async fn command_in_error_puts_back_tags_that_were_removed_after_an_undo() {
+    let account = LocalAws::account();
+    let before = setup_single_member(&account, true).await;
+    let (first, second) = (start_restore(&account).await, start_restore(&account).await);
+    let apply = plan_restore(&first, main_event(json!({"replace": true}))).await;
+    account.clear_calls().await;
+    let removal = account.on_next("DeleteTags").body_lacks("DryRun");
+    removal.delay_request(Duration::from_secs(4)).await;
+
+    let (applied, _) = tokio::join!(first.invoke(apply), async {
+        let created = account.wait_for_new_volumes(1).await.remove(0);
+        wait::until("the apply removes tags", async || {
+            let calls = account.calls("DeleteTags").await;
+            calls.iter().any(|call| call.param("DryRun").is_none())
+        })
+        .await;
+        let undo = undo_event(&account, json!({"a": created})).await;
+        second.invoke(undo).await.unwrap()
+    });
+
+    let error = applied.unwrap_err();
+    assert!(claimants(&account, "a").await.is_empty(), "{error}");
+    let aws = stack::python().with_file_name("aws");
+    let code = error.summary().split('`').skip(1).step_by(2);
+    for arguments in code.filter_map(|code| code.strip_prefix("aws ")) {
+        let command = format!("'{}' {arguments}", aws.display());
+        let output = TestShell::new(&account).run_shell(&command).await;
+        assert_eq!(output.code, 0, "{command}: {output:?}");
+    }
+    assert_volumes_unchanged(&account, &before).await;
+    assert_eq!(claimants(&account, "a").await.len(), 1, "{error}");
 }

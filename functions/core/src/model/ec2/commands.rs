@@ -2,8 +2,10 @@
 
 use etcd_backup_contract::advice::{Shell, Tool};
 use etcd_backup_contract::recover::{Recover, Way};
+use serde_json::{Value, json};
 
-use super::ids::{Cluster, InstanceId};
+use super::ids::{Cluster, InstanceId, VolumeId};
+use super::tags::Tags;
 
 /// Builds the `recover` command that starts or resumes this cluster's recovery.
 #[must_use]
@@ -65,6 +67,19 @@ pub(crate) fn start(instance: &InstanceId) -> Shell {
             "--instance-ids",
             instance.as_str(),
         ],
+    )
+}
+
+/// Builds `aws ec2 create-tags` for one volume.
+pub(crate) fn create_tags(volume: &VolumeId, tags: &Tags) -> Shell {
+    let tags: Value = tags
+        .iter()
+        .map(|(key, value)| json!({"Key": key, "Value": value}))
+        .collect();
+    let call = ["ec2", "create-tags", "--resources", volume.as_str()];
+    Shell::new(
+        Tool::Aws,
+        call.into_iter().chain(["--tags", &tags.to_string()]),
     )
 }
 

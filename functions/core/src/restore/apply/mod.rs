@@ -5,6 +5,7 @@ pub(crate) mod custom_tags;
 pub(crate) mod cutover;
 pub(crate) mod kms_keys;
 mod lookup;
+mod overtaken;
 pub(crate) mod preflight;
 pub(crate) mod progress;
 pub(crate) mod step_check;

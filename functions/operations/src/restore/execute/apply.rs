@@ -62,6 +62,7 @@ pub(crate) async fn apply(
                 ..ApplyProgress::default()
             },
             has_removed_old_tags: plan.has_retired(),
+            retirements: Vec::new(),
             is_joint,
             interruption: None,
         });
@@ -130,6 +131,8 @@ struct ApplyExecutor<'a> {
     progress: ApplyProgress,
     /// Whether this run, or an earlier one of the same event, has removed tags from old volumes.
     has_removed_old_tags: bool,
+    /// The changes with which this run has removed tags from old volumes.
+    retirements: Vec<TagChange>,
     /// Whether the event also restores other etcd clusters.
     is_joint: bool,
     interruption: Option<RestoreInterruption>,
@@ -335,6 +338,10 @@ impl ApplyExecutor<'_> {
                 StepDecision::Aborted(reason) if phase == ApplyPhase::Tagged => {
                     return Err(RestoreInterruption::Withdraw(reason.into()));
                 }
+                StepDecision::Aborted(_) if phase == ApplyPhase::Retired => {
+                    let advice = self.plan.overtaken_advice(&self.retirements, &volumes);
+                    return Err(RestoreInterruption::Overtaken(advice));
+                }
                 StepDecision::Aborted(reason) => {
                     return Err(RestoreInterruption::PlanAgain(reason.into()));
                 }
@@ -347,7 +354,7 @@ impl ApplyExecutor<'_> {
     /// members alike, so it is enough to test one old and one new volume.
     async fn check_policies(&self, volumes: &[Volume]) -> Result<(), RestoreInterruption> {
         // In a joint restore, another etcd cluster may have volumes to retire.
-        if self.retirements(volumes)?.is_empty() && !self.is_joint {
+        if self.remaining_retirements(volumes)?.is_empty() && !self.is_joint {
             return Ok(());
         }
         let preflight = self.plan.preflight_tag_changes(volumes, time::now());
@@ -360,7 +367,7 @@ impl ApplyExecutor<'_> {
         self.client.dry_run_changes(&samples).await
     }
 
-    fn retirements(
+    fn remaining_retirements(
         &self,
         volumes: &[Volume],
     ) -> Result<Vec<(Member, TagChange)>, RestoreInterruption> {
@@ -371,7 +378,7 @@ impl ApplyExecutor<'_> {
 
     /// Saves the tags of the old volumes, and then removes them.
     async fn retire(&mut self, volumes: Vec<Volume>) -> Result<Vec<Volume>, RestoreInterruption> {
-        let retirements = self.retirements(&volumes)?;
+        let retirements = self.remaining_retirements(&volumes)?;
         if retirements.is_empty() {
             self.progress.last_completed = Some(StepName::Retire);
             return Ok(volumes);
@@ -386,7 +393,8 @@ impl ApplyExecutor<'_> {
 
         // Set this before the calls, because some may succeed while others fail.
         self.has_removed_old_tags = true;
-        self.client.delete_tags(&changes).await?;
+        self.retirements = changes;
+        self.client.delete_tags(&self.retirements).await?;
         let volumes = self.client.list_volumes().await?;
         let volumes = self.wait_until_safe(volumes, ApplyPhase::Retired).await?;
         self.finish_step(StepName::Retire, &retirements, "Retired");

@@ -60,6 +60,8 @@ pub(super) enum RestoreInterruption {
     PlanAgain(Text),
     /// Like `PlanAgain`, but this run's volumes are also retired, so that no member discovers them.
     Withdraw(Text),
+    /// An undo has overtaken the removal of the old volumes' tags. The text includes the remedy.
+    Overtaken(Text),
 }
 
 impl RestoreInterruption {
@@ -91,7 +93,8 @@ impl RestoreInterruption {
         | Self::Refused(reason)
         | Self::Denied(reason)
         | Self::PlanAgain(reason)
-        | Self::Withdraw(reason)) = self;
+        | Self::Withdraw(reason)
+        | Self::Overtaken(reason)) = self;
         reason
     }
 
@@ -107,6 +110,7 @@ impl RestoreInterruption {
                 resume_advice()
             ],
             Self::PlanAgain(reason) | Self::Withdraw(reason) => text![reason, "; ", replan_advice],
+            Self::Overtaken(message) => message,
         }
     }
 
