@@ -137,7 +137,7 @@ impl<'a> RestoreIndex<'a> {
     }
 
     /// Returns the step that names the `others` that this etcd cluster's latest restore has no
-    /// volume for, until a node has attached one of its volumes.
+    /// volume for, until etcd may have run on one of its volumes.
     pub(super) fn left_out_step<'o>(
         &self,
         state: &EtcdClusterState<'_>,
@@ -156,7 +156,7 @@ impl<'a> RestoreIndex<'a> {
         let id = RestoreId::parse(&id).ok()?;
         let restore = self.started(&state.etcd_cluster, &id);
         let is_in_use =
-            |volume: &Volume| volume.is_attached() || state.is_from_recovery(&volume.id);
+            |volume: &Volume| restore.may_have_run(volume) || state.is_from_recovery(&volume.id);
         let mut new_volumes = restore.new_volumes(&state.etcd_cluster).into_iter();
         if new_volumes.any(is_in_use) {
             return None;

@@ -4,6 +4,7 @@
 mod closed_tab;
 mod dashboard;
 mod journey;
+mod left_out;
 mod masks;
 mod second_looks;
 mod test_tab;

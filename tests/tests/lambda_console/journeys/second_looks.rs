@@ -17,7 +17,7 @@ fn single_member_disk(_: &str) -> DiskFixture {
     DiskFixture::load("clean-3.5")
 }
 
-async fn backed_up_node(account: &LocalAccount) -> Journey<'_> {
+pub(super) async fn backed_up_node(account: &LocalAccount) -> Journey<'_> {
     let kops = KopsCluster::builder(CLUSTER).single_node().create(account);
     let plane = kops.await.start_with_disks(single_member_disk);
     let mut journey = Journey::start(account, plane.await).await;
@@ -25,7 +25,7 @@ async fn backed_up_node(account: &LocalAccount) -> Journey<'_> {
     journey
 }
 
-fn rollback(etcd_clusters: &str) -> Value {
+pub(super) fn rollback(etcd_clusters: &str) -> Value {
     json!({"cluster": CLUSTER, "etcd_cluster": etcd_clusters, "replace": true})
 }
 

@@ -13,6 +13,7 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::snapshot::ManagedSnapshot;
 
 impl StartedRestore<'_> {
     /// Returns the step that names those of `others` that keep their data, with the plan that
@@ -48,14 +49,28 @@ impl StartedRestore<'_> {
         ]))
     }
 
+    /// Returns whether etcd may have run on a restored volume. EC2 forgets an attachment when it
+    /// ends, so a backup counts too, unless `verify` found the log as it was restored.
+    pub(crate) fn may_have_run(&self, volume: &Volume) -> bool {
+        let log_end = |backup: &ManagedSnapshot| Some(backup.position()?.last);
+        let restored = self.source(volume).and_then(log_end);
+        let is_unchanged = |backup| restored.is_some() && log_end(backup) == restored;
+        volume.is_attached() || !self.backups_of(volume).all(is_unchanged)
+    }
+
+    fn backups_of(&self, volume: &Volume) -> impl Iterator<Item = &ManagedSnapshot> {
+        self.managed.iter().filter(|it| it.volume.id == volume.id)
+    }
+
     fn leaves_out(&self, other: &EtcdClusterId, point: Option<Slot>) -> bool {
         let is_restored_too = |volume: &Volume| {
             let is_later = volume.snapshot.is_some() && volume.created >= self.id.planned_at();
-            let is_backed_up = || self.managed.iter().any(|it| it.volume.id == volume.id);
+            let predates_plan = |backup: &ManagedSnapshot| backup.started < self.id.planned_at();
+            let was_backed_up = || self.backups_of(volume).any(predates_plan);
             let points = point.zip(self.source_point(volume));
             let has_same_point = points
                 .is_some_and(|(own, source)| [own, self.same_time(other, own)].contains(&source));
-            is_later || (has_same_point && !is_backed_up())
+            is_later || (has_same_point && !was_backed_up())
         };
         let mut live = live_member_volumes(self.volumes, other);
         self.new_volumes(other).is_empty() && !live.any(|(volume, _)| is_restored_too(volume))
