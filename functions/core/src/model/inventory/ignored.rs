@@ -257,8 +257,9 @@ impl<'a> IgnoredGroup<'a> {
                 "If a policy copies volume tags to snapshots, disable it. A cluster's \
                  control-plane nodes can also forge such snapshots, so first check who took them (",
                 links::SNAPSHOTS_WITH_KOPS_TAGS,
-                "). If `backup` took them, this command makes the newest one usable again (if you \
-                 use the guardrails, run it with a role listed in `Trusted`): ",
+                "). If `backup` took them, this command removes kops' tags and the verdict from the \
+                 newest one, which makes it usable again (if you use the guardrails, run it with a \
+                 role listed in `Trusted`): ",
                 self.remove_kops_tags_command(),
             ],
             IgnoreReason::Untrusted => {
