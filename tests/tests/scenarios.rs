@@ -41,6 +41,7 @@ mod screens;
 mod sequences;
 mod simulated_clock;
 mod stack;
+mod stale_backups;
 mod trial;
 mod undelete;
 mod unsupported;

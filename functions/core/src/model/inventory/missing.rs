@@ -88,12 +88,12 @@ impl ClusterRemains {
     }
 
     /// Returns why the etcd cluster should have no volumes, given the time of its latest snapshot.
-    /// A kops cluster that `is_named` in the settings never counts as deleted by age alone.
+    /// A kops cluster that `is_known_to_exist` never counts as deleted by age alone.
     pub(crate) fn deletion(
         &self,
         id: &EtcdClusterId,
         last_seen: Option<Timestamp>,
-        is_named: bool,
+        is_known_to_exist: bool,
     ) -> Option<Deletion> {
         let accepted = self
             .etcd_clusters
@@ -122,7 +122,8 @@ impl ClusterRemains {
                 return Some(Deletion::Removed);
             }
         }
-        let is_forgotten = !is_named && is_long_before(self.now, last_seen.max(cluster_seen));
+        let is_forgotten =
+            !is_known_to_exist && is_long_before(self.now, last_seen.max(cluster_seen));
         (!is_cluster_live && (is_accepted || is_forgotten)).then_some(Deletion::WithCluster)
     }
 

@@ -15,7 +15,7 @@ use super::missing::ClusterRemains;
 use super::prune::{PrunePlan, PruneProtections, plan_prune};
 use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
-use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
@@ -126,6 +126,15 @@ pub(super) struct InventoryContext<'a, 's> {
     pub slot: Slot,
 }
 
+impl InventoryContext<'_, '_> {
+    /// Returns whether something other than its backups shows that the kops cluster exists, since
+    /// those may have been failing. `kops delete cluster` deletes the groups with the volumes.
+    fn is_known_to_exist(&self, cluster: &Cluster) -> bool {
+        let mut groups = self.signals.groups.into_iter().flatten();
+        self.names_clusters || groups.any(|group| group.is_control_plane(cluster))
+    }
+}
+
 /// The inputs to pruning other than the etcd cluster's state.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct PruneConditions {
@@ -159,9 +168,10 @@ impl<'a> EtcdClusterState<'a> {
             raw_points,
         } = listing.points;
         let remains = &context.remains;
+        let is_known_to_exist = context.is_known_to_exist(&etcd_cluster.cluster);
         let expects_volumes = |newest| {
             remains
-                .deletion(&etcd_cluster, newest, context.names_clusters)
+                .deletion(&etcd_cluster, newest, is_known_to_exist)
                 .is_none()
         };
         let ignored_imply_missing = listing
