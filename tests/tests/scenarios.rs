@@ -10,6 +10,7 @@
 mod attacks;
 mod backup;
 mod cleanup;
+mod cleanup_marks;
 mod cli;
 mod console;
 mod copy;

@@ -1,6 +1,7 @@
 //! The description, tags and encryption of a new copy.
 
 use super::request::CopySettings;
+use crate::model::ec2::cleanup_marks::is_cleanup_mark;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::inventory::snapshot_tags::RESERVED_TAG_KEYS;
 use crate::model::snapshot::backup_tags::{digest, etcd_cluster_digest, is_backup_tag};
@@ -63,13 +64,14 @@ impl DueCopy {
 }
 
 /// Selects the original's tags that fit beside the needed ones, a verdict and a pin. `Name` has
-/// priority. This tool's other tags describe the original alone.
+/// priority. This tool's other tags, and cleanup marks, describe the original alone.
 fn custom_tags(original: &Tags, needed: &Tags) -> Tags {
     let custom = tags::filter_by_key(original, |key| {
         let is_taken = needed.keys().any(|other| tags::eq_ignore_case(key, other));
         !is_taken && !key.starts_with(tags::AWS_PREFIX) && !tags::resembles_tool_key(key)
     });
     let mut custom = Vec::from_iter(custom);
+    custom.retain(|(key, value)| !is_cleanup_mark(key, value));
     custom.sort_by_key(|(key, _)| key != tags::NAME);
     let room = tags::MAX_TAGS.saturating_sub(needed.len() + RESERVED_TAG_KEYS.len());
     custom.into_iter().take(room).collect()

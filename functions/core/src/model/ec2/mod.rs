@@ -1,5 +1,6 @@
 //! Domain types for EC2 IDs, tags and volumes, including the tags that kops writes.
 
+pub(crate) mod cleanup_marks;
 pub mod commands;
 pub mod digest;
 pub(crate) mod fields;

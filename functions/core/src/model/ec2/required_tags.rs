@@ -3,6 +3,7 @@
 
 use etcd_backup_contract::printable;
 
+use super::cleanup_marks::is_cleanup_mark;
 use super::tag_syntax::{RawTag, split_tags, unquote};
 use super::tags::{self, Tags};
 
@@ -83,16 +84,18 @@ fn validate_tag(key: &str, value: &str) -> Result<(), &'static str> {
 }
 
 /// Returns the custom tags that can be sent along with the required tags when a resource is
-/// created. Omits any that IAM could confuse with a required tag, a kops tag or one of this tool's
-/// tags.
+/// created. Omits cleanup marks, and any that IAM could confuse with a required tag, a kops tag or
+/// one of this tool's tags.
 pub(crate) fn compatible_custom_tags(required: &Tags, mut custom_tags: Tags) -> Tags {
     let conflicts = |key: &str| {
         required
             .keys()
             .any(|other| tags::eq_ignore_case(other, key))
     };
-    custom_tags.retain(|key, _| {
-        !tags::grants_node_access(key) && !tags::resembles_tool_key(key) && !conflicts(key)
+    custom_tags.retain(|key, value| {
+        let is_confusable =
+            tags::grants_node_access(key) || tags::resembles_tool_key(key) || conflicts(key);
+        !is_confusable && !is_cleanup_mark(key, value)
     });
     custom_tags
 }

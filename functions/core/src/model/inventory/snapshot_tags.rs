@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::problem::MemberProblem;
+use crate::model::ec2::cleanup_marks::is_cleanup_mark;
 use crate::model::ec2::required_tags::compatible_custom_tags;
 use crate::model::ec2::tags::{self, Tags};
 use crate::model::ec2::volume::Volume;
@@ -95,6 +96,7 @@ fn encode_within_limit(
 ) -> Result<EncodedVolumeTags, MemberProblem> {
     let reserved = reserved_tag_count(volume, required_tags);
     let mut originals = tags::original_tags(&volume.tags);
+    originals.retain(|key, value| !is_cleanup_mark(key, value));
     let mut custom_tags = originals.clone();
     custom_tags.retain(|key, _| !tags::is_kops(key));
     let mut dropped_tags = Vec::new();

@@ -47,6 +47,8 @@ pub struct MemberRestorePlan {
     pub final_tags: Tags,
     /// Keys of the custom tags omitted because of EC2's tag limit.
     pub omitted_tags: Vec<String>,
+    /// The old volume's cleanup marks, which the new volume does not inherit.
+    pub cleanup_marks: Tags,
     /// The new volume, if an earlier attempt has already created it.
     pub created: Option<VolumeId>,
     /// The 1-based stage in which the new volume gets its kops tags.
@@ -109,6 +111,7 @@ impl MemberRestorePlan {
             new: planned_volume.new,
             final_tags: planned_volume.final_tags,
             omitted_tags: planned_volume.omitted_tags,
+            cleanup_marks: planned_volume.cleanup_marks,
             created: None,
             stage: planned_volume.stage,
             state: MemberRestoreState::New,

@@ -14,6 +14,7 @@ use super::overrides::VolumeOverrides;
 use super::source::RestoreSource;
 use super::stages::Stages;
 use super::volume_settings::resolve_settings;
+use crate::model::ec2::cleanup_marks::is_cleanup_mark;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::required_tags::compatible_custom_tags;
 use crate::model::ec2::tags::{self, Tags};
@@ -46,6 +47,8 @@ pub(crate) struct PlannedVolume {
     pub final_tags: Tags,
     /// Keys of the custom tags omitted because of EC2's tag limit.
     pub omitted_tags: Vec<String>,
+    /// The old volume's cleanup marks, which the new volume does not inherit.
+    pub cleanup_marks: Tags,
 }
 
 /// Settings shared by all new volumes of one restore.
@@ -83,10 +86,16 @@ impl VolumeTemplate<'_> {
             new,
             final_tags,
             omitted_tags: Vec::new(),
+            cleanup_marks: Tags::new(),
         };
         if let Some(excess) = self.excess_tags(&planned_volume) {
             planned_volume.drop_custom_tags(excess);
         }
+        // This comes last, so that a plan that was saved with the marks omits the same tags.
+        planned_volume.cleanup_marks = planned_volume
+            .final_tags
+            .extract_if(.., |key, value| is_cleanup_mark(key, value))
+            .collect();
         Ok(planned_volume)
     }
 

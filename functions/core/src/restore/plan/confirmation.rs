@@ -13,7 +13,7 @@ use super::resume::with_undo_advice;
 use crate::model::ec2::digest::DigestBuilder;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::ec2::tags::{DLM_MANAGED, Tags};
-use crate::model::volume_plan::member_plan::MemberRestoreState;
+use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestoreState};
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{ConfirmedPlan, RestoreRequest};
 
@@ -124,7 +124,7 @@ fn matches_digest(
     let is_confirmed =
         |plan: &RestorePlan| confirmed.digest == Some(digest(plan, &confirmed.retire));
     let matches = |plan: &RestorePlan| {
-        is_confirmed(plan) || with_dlm_tag(plan, observed).iter().any(is_confirmed)
+        is_confirmed(plan) || earlier_plans(plan, observed).iter().any(is_confirmed)
     };
     if matches(plan) {
         return true;
@@ -138,21 +138,33 @@ fn matches_digest(
     is_from_0_9 || matches(&without_encryption(plan, Some(UNKNOWN_KEY)))
 }
 
-/// Returns the plans that version 0.10 could have made from Data Lifecycle Manager's snapshots. It
-/// passed their marker on to the volumes: at the cutover, and at creation if it copied custom tags.
-fn with_dlm_tag(plan: &RestorePlan, observed: &RestoreObservation) -> [RestorePlan; 2] {
-    let mut at_cutover = plan.clone();
-    let mut at_creation = plan.clone();
-    for (index, member) in plan.members.iter().enumerate() {
+/// Returns the plans that earlier versions could have made, which passed more tags on to the volumes:
+/// cleanup marks until 0.14, and also Data Lifecycle Manager's marker in 0.10.
+fn earlier_plans(plan: &RestorePlan, observed: &RestoreObservation) -> Vec<RestorePlan> {
+    let marks = |member: &MemberRestorePlan| member.cleanup_marks.clone();
+    let marks_and_dlm_tag = |member: &MemberRestorePlan| {
         let mut snapshots = observed.snapshots.iter();
         let source = snapshots.find(|snapshot| snapshot.id == member.new.snapshot);
-        let Some(value) = source.and_then(|snapshot| snapshot.tags.get(DLM_MANAGED)) else {
-            continue;
-        };
-        let add_marker = |tags: &mut Tags| tags.insert(DLM_MANAGED.to_owned(), value.clone());
-        add_marker(&mut at_cutover.members[index].final_tags);
-        add_marker(&mut at_creation.members[index].final_tags);
-        add_marker(&mut at_creation.members[index].new.custom_tags);
+        let value = source.and_then(|snapshot| snapshot.tags.get(DLM_MANAGED));
+        let mut tags = marks(member);
+        tags.extend(value.map(|value| (DLM_MANAGED.to_owned(), value.clone())));
+        tags
+    };
+    let mut plans = Vec::from(with_tags(plan, marks));
+    plans.extend(with_tags(plan, marks_and_dlm_tag));
+    plans
+}
+
+/// Returns the plan with more tags for each volume: at the cutover, and also at creation, as when
+/// custom tags are copied.
+fn with_tags(plan: &RestorePlan, added: impl Fn(&MemberRestorePlan) -> Tags) -> [RestorePlan; 2] {
+    let mut at_cutover = plan.clone();
+    for member in &mut at_cutover.members {
+        member.final_tags.extend(added(member));
+    }
+    let mut at_creation = at_cutover.clone();
+    for member in &mut at_creation.members {
+        member.new.custom_tags.extend(added(member));
     }
     [at_cutover, at_creation]
 }

@@ -300,20 +300,27 @@ fn guessed_zone_is_only_suggested() {
     assert_eq!(suggested["size"], 40);
 }
 
+/// Version 0.14 planned to pass the mark on, which is part of its plan's digest.
 #[test]
-fn cleanup_mark_is_kept_with_a_warning() {
+fn plan_of_0_14_for_marked_snapshot_applies_without_the_mark() {
     let mark = "Resource does not meet policy: delete@2026/12/01";
-    let request = with_zone(snapshot_request("snap-foreign", full_identity()));
+    let request =
+        with_zone(snapshot_request("snap-foreign", full_identity())).allow(AllowedRisk::Foreign);
     let marked = foreign_snapshot().with_tag("maid_status", mark);
+    let mut saved = plan_with_policy(ForeignSnapshots::Account, &request, marked.clone());
+    saved.apply.plan = Some("81b4ac47552c0d133aea9942b150ca41".to_owned());
 
-    let plan = plan_with_policy(ForeignSnapshots::Account, &request, marked);
-
-    assert_eq!(plan.members[0].final_tags["maid_status"], mark);
-    assert!(
-        plan.warnings
-            .iter()
-            .any(|warning| warning.kind == WarningType::VolumeTagsUnclear)
+    let applied = plan_with_policy(
+        ForeignSnapshots::Account,
+        &parse_apply_event(&saved),
+        marked,
     );
+
+    assert_eq!(refusal_kinds(&applied), NO_REFUSALS);
+    let member = &applied.members[0];
+    for tags in [&member.new.all_tags(), &member.final_tags] {
+        assert!(!tags.contains_key("maid_status"), "{tags:?}");
+    }
 }
 
 #[test]

@@ -4,7 +4,6 @@ use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, links, printable, text};
 
-use super::cleanup_marks::cleanup_mark_warnings;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
 use crate::model::ec2::shared_warning::{AffectedMembers, SharedWarnings};
 use crate::model::ec2::tags::{self, Tags};
@@ -157,23 +156,8 @@ fn describe_unclear_zone(
     Some(format!("{member} in {}", source.zone))
 }
 
-/// Returns warnings about the custom tags that the new volumes inherit or lose.
-pub(crate) fn custom_tag_warnings(
-    etcd_cluster: &EtcdClusterId,
-    members: &[MemberRestorePlan],
-) -> Vec<Warning> {
-    let mut warnings = omitted_tag_warnings(etcd_cluster, members);
-    for member in members {
-        warnings.extend(cleanup_mark_warnings(
-            &member.member_ref,
-            &member.final_tags,
-        ));
-    }
-    warnings
-}
-
 /// Returns warnings about custom tags that are omitted because of the tag limit.
-fn omitted_tag_warnings(
+pub(crate) fn custom_tag_warnings(
     etcd_cluster: &EtcdClusterId,
     members: &[MemberRestorePlan],
 ) -> Vec<Warning> {
