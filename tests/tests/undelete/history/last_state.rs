@@ -121,6 +121,8 @@ async fn earlier_deletion_neither_hides_the_last_one_nor_is_forgotten() {
         Box::pin(repeat_after_unrelated_deletion(&left, "configmaps/owner")),
     );
     assert_eq!([rotated, intended], [["login last"], ["login last"]]);
+    let half_restored = resumed.get(&namespace).await.to_string();
+    assert!(half_restored.contains("etcd-backup"), "{half_restored}");
     assert_rest_is_offered(&resumed, &after_namespace).await;
     assert!(after_owner.text().contains("unfinished"), "{after_owner:?}");
     assert_rest_is_offered(&left, &after_owner).await;

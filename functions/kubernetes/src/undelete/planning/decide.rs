@@ -137,7 +137,13 @@ impl<'a> ObjectPlanner<'a> {
 
         let live = self.lookup.live_metadata(id)?;
         let is_new_default_account = self.is_new_default_service_account()?;
-        if live.as_ref().is_some_and(LiveObject::is_being_created) {
+        if let Some(live) = live.as_ref().filter(|live| live.is_being_created()) {
+            // The snapshot has the same unfinished object. Only an earlier state can finish it, and
+            // needs the marker to do so.
+            let stored = &self.catalog[id];
+            if stored.is_unfinished && stored.uid == live.uid {
+                return Ok(ObjectDecision::KEEP_EXISTING);
+            }
             return self.plan_write(WriteAction::FinishCreating);
         }
         if is_new_default_account {
