@@ -101,6 +101,33 @@ async fn unreadable_survivor_of_events_does_not_delay_the_rebuild_of_main() {
     assert!(is_restored(&account, &plane, "events").await);
 }
 
+/// The last backup has both volumes, so it does not show which one the member used.
+#[tokio::test]
+async fn survivor_with_a_backed_up_duplicate_is_kept_once_that_is_untagged() {
+    let account = LocalAws::account();
+    let (plane, shell) = start_backed_up_cluster(&account, &["main"]).await;
+    let original = plane.kops.get("main", "c");
+    let mut snapshots = account.snapshots().await.into_iter();
+    let source = snapshots.find(|it| it.volume == original.id).unwrap();
+    advance_clock(&account, 5).await;
+    let request = account.ec2().create_volume().snapshot_id(source.id);
+    let copy = request.availability_zone(&original.zone).send().await;
+    let copy = copy.unwrap().volume_id.unwrap();
+    account.tag(&copy, &original.tags).await;
+    advance_clock(&account, 10).await;
+    shell.run("backup").await;
+    plane.destroy_volumes("main", &["a", "b"]).await;
+    advance_clock(&account, 15).await;
+    let function = plane.recover_function().start().await;
+
+    let (summary, _) = expect_question(&function).await;
+    assert!(summary.contains(&copy) && summary.contains(&original.id));
+
+    account.untag(&copy, &["k8s.io/etcd/main"]).await;
+    let planned = invoke_expecting(&function, &json!({}), "planned").await;
+    assert_eq!(planned["etcd_clusters"][0]["continued_from"], json!(["c"]));
+}
+
 #[tokio::test]
 async fn failed_snapshot_is_taken_again_after_the_question() {
     let account = LocalAws::account();

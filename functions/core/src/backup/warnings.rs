@@ -149,6 +149,7 @@ pub(super) fn replaced_volume(
     let origin = match &member.volume?.snapshot {
         _ if has_returned(state, member) => "The member has used that volume before".to_owned(),
         Some(source) => format!("It was created from {source}"),
+        None if member.volume?.cloned_from.is_some() => "It is a clone".to_owned(),
         None => "kops creates a blank volume when it finds none".to_owned(),
     };
     let mut message = Text::from(format!(

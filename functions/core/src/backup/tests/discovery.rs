@@ -143,7 +143,7 @@ fn volume_with_two_etcd_tags_is_reported_twice() {
 fn duplicate_claimants_are_snapshotted_and_fail_member() {
     use VolumeState::{Available, Creating, Error, InUse};
     let claim = "volumes vol-c, vol-c2 all have this member's tag, so each gets a snapshot. \
-                 Remove the etcd tags from all but one";
+                 Keep the one on which etcd ran last, and remove the etcd tags from the others";
     for (states, steps) in [
         ([InUse, Available], ["create", "create"]),
         ([Available, Available], ["create", "create"]),

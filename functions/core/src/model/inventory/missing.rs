@@ -62,7 +62,7 @@ impl ClusterRemains {
             {
                 let remains = etcd_clusters.entry(id).or_default();
                 remains.has_volumes = true;
-                remains.has_blank_volumes |= volume.snapshot.is_none();
+                remains.has_blank_volumes |= volume.was_created_blank();
             }
         }
         Self { etcd_clusters, now }

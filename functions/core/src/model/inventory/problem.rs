@@ -196,7 +196,9 @@ fn duplicate_message(volumes: &str, data: Option<&DuplicateData>) -> Text {
             "{earlier} has the writes up to {since}, and {attached} has the later ones, on top of \
              older data. Decide which you want, and remove the etcd tags from the others"
         ],
-        None => text!["Remove the etcd tags from all but one"],
+        None => {
+            text!["Keep the one on which etcd ran last, and remove the etcd tags from the others"]
+        }
     };
     text![
         "volumes {volumes} all have this member's tag, so each gets a snapshot. ",

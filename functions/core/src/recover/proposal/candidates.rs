@@ -129,9 +129,11 @@ fn is_superseded(
     target: &RecoveryTarget<'_>,
     records: &[RecoveryRecord],
 ) -> bool {
+    // A point with several volumes of the member does not show which one it used.
     let mut snapshots = target
         .points
         .undiscarded()
+        .filter(|point| !point.ambiguous_members().contains(member))
         .flat_map(|point| &point.snapshots);
     let Some(newest) = snapshots.find(|snapshot| snapshot.member_ref.member == *member) else {
         return false;

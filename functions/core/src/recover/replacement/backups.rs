@@ -43,7 +43,7 @@ impl<'a> MemberBackups<'a> {
         let [volume] = volumes[..] else {
             return None;
         };
-        let is_recent_blank = volume.snapshot.is_none()
+        let is_recent_blank = volume.was_created_blank()
             && now.duration_since(volume.created) < RECENT_REPLACEMENT
             && self.previous_volume(Some(&volume.id)).is_some();
         is_recent_blank.then_some(volume)

@@ -125,7 +125,7 @@ impl ReplacementPlan {
                     return changed(describe_failure(volume).into());
                 }
                 ([volume], _)
-                    if volume.snapshot.is_none() && lost.volume.old() != Some(&volume.id) => {}
+                    if volume.was_created_blank() && lost.volume.old() != Some(&volume.id) => {}
                 (volumes, _) => {
                     let ids = join(volumes.iter().map(|volume| &volume.id));
                     return changed(text![

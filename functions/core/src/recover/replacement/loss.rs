@@ -121,7 +121,7 @@ impl MemberBackups<'_> {
             return Ok(Some(MemberVolume::Broken(id)));
         }
         let name = &self.member_ref.etcd_cluster.name;
-        let has_held_data = volume.snapshot.is_some() || self.member_id_on(&id).is_some();
+        let has_held_data = !volume.was_created_blank() || self.member_id_on(&id).is_some();
         let is_replacement = !has_held_data && self.previous_volume(Some(&id)).is_some();
 
         let is_dead = if let Some(evidence) = evidence {

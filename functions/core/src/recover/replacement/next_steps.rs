@@ -119,7 +119,7 @@ impl<'a> VolumeChange<'a> {
                 None => Vec::from_iter(backups.recent_blank_volume(now)),
             };
             if let [new] = volumes[..]
-                && new.snapshot.is_none()
+                && new.was_created_blank()
                 && new.state != VolumeState::Error
             {
                 change.old.extend(

@@ -237,7 +237,7 @@ impl StepChecker<'_> {
         }
         for volume in claiming_volumes(self.volumes, member_ref) {
             let is_old = plan.old.contains(&volume.id) || plan.retired.contains(&volume.id);
-            if volume.snapshot.is_some() && !is_old {
+            if !volume.was_created_blank() && !is_old {
                 return StepDecision::Withdraw(format!(
                     "{member_ref} must be replaced with a blank member, but {} now has its tags \
                      and contains old data",
@@ -317,7 +317,7 @@ impl StepChecker<'_> {
         };
         for (volume, member) in live_member_volumes(self.volumes, &restore.etcd_cluster) {
             let stays_with_old_data =
-                volume.snapshot.is_some() && !restore.retire.contains(&volume.id);
+                !volume.was_created_blank() && !restore.retire.contains(&volume.id);
             if stays_with_old_data && !contains_member(&restore.expected_members, member) {
                 return withdraw(&volume.id, member);
             }
