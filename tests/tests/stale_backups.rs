@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use scenarios::control_plane::ControlPlane;
 use scenarios::dashboard::Dashboard;
+use scenarios::executions::STEP_TIMEOUT;
 use scenarios::{LocalAccount, LocalAws, TestFunction, clock, events};
 use serde_json::json;
 
@@ -41,6 +42,26 @@ async fn cluster_with_groups_has_lost_quorum_and_is_recovered() {
     assert_recover_succeeds(&shell, "", "recovered").await;
     for etcd in ["main", "events"] {
         assert!(is_restored(&account, &plane, etcd).await);
+    }
+}
+
+#[tokio::test]
+async fn empty_event_and_readiness_checks_find_cluster_with_groups() {
+    let account = LocalAws::account();
+    let plane = lose_volumes_after_nine_days(&account).await;
+
+    let plan = TestFunction::plan().account(&account).start().await;
+    let listed = plan.invoke(json!({})).await.unwrap();
+    let statuses = listed["etcd_clusters"].as_array().unwrap().iter();
+    let needs: Vec<_> = statuses.map(|status| &status["need"]).collect();
+    assert_eq!(needs, ["restore"; 2], "{listed:#}");
+
+    let restore = TestFunction::named("restore").account(&account);
+    for function in [restore, plane.recover_function()] {
+        let function = function.start().await;
+        let check = function.invoke_with_timeout(STEP_TIMEOUT, json!({"check": true}));
+        let report = check.await.unwrap();
+        assert_eq!(report["checked"].as_array().unwrap().len(), 2, "{report:#}");
     }
 }
 

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use etcd_backup_contract::readiness::{Report, Response};
+use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId};
 use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
@@ -12,9 +13,11 @@ use futures::{StreamExt, stream};
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::RunContext;
+use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::config::RestoreConfig;
 use crate::aws::ec2::Ec2Client;
 use crate::aws::error::AwsError;
+use crate::status::list_groups;
 
 /// The delay between starting two clusters' checks. Each needs about six dry runs of both
 /// `CreateVolume` and `CreateSnapshot`, and EC2 allows five of each per second per account.
@@ -34,6 +37,9 @@ pub trait Preflight {
     /// The client that lists the clusters.
     fn ec2(&self) -> Ec2Client;
 
+    /// The client that lists the control-plane groups.
+    fn auto_scaling(&self) -> AutoScalingClient;
+
     /// Checks these etcd clusters of one cluster.
     fn check_cluster(
         &self,
@@ -47,7 +53,7 @@ pub trait Preflight {
 pub async fn check<P: Preflight>(operation: &P, scope: &Scope, run: RunContext<'_>) -> Response {
     let ec2 = operation.ec2();
     let end = run.deadline.stop_starting;
-    let listed = timeout_at(end, Box::pin(list(&ec2))).await;
+    let listed = timeout_at(end, Box::pin(list(&ec2, &operation.auto_scaling()))).await;
     let ReadinessSelection {
         mut to_check,
         standby,
@@ -101,15 +107,29 @@ pub async fn check<P: Preflight>(operation: &P, scope: &Scope, run: RunContext<'
     report.into()
 }
 
-async fn list(ec2: &Ec2Client) -> Result<Ec2Listing, AwsError> {
+async fn list(ec2: &Ec2Client, auto_scaling: &AutoScalingClient) -> Result<Ec2Listing, AwsError> {
     let volumes = async { ec2.etcd_volumes(&ec2.permit().await).await };
     let ((snapshots, mut parse_warnings), (volumes, unreadable_volumes)) =
         tokio::try_join!(Box::pin(ec2.etcd_snapshots()), volumes)?;
     parse_warnings.extend(unreadable_volumes);
-    Ok(Ec2Listing {
+    let mut listing = Ec2Listing {
         volumes,
         snapshots,
         parse_warnings,
         ..Ec2Listing::default()
-    })
+    };
+    if listing.has_dormant_cluster(ec2.now()) {
+        match Box::pin(list_groups(auto_scaling)).await {
+            Ok(groups) => listing.groups = groups,
+            Err(error) => {
+                let message = format!(
+                    "the Auto Scaling groups could not be read, so a lost cluster may count as \
+                     deleted: {error}"
+                );
+                let warning = Warning::new(WarningType::AnswerIncomplete, message);
+                listing.parse_warnings.push(warning);
+            }
+        }
+    }
+    Ok(listing)
 }

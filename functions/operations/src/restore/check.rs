@@ -8,6 +8,7 @@ use etcd_backup_core::restore::check::RollbackCheck;
 use super::run::RestoreService;
 use super::{execute, observe};
 use crate::RunContext;
+use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::config::RestoreConfig;
 use crate::aws::ec2::Ec2Client;
 use crate::aws::time;
@@ -22,6 +23,10 @@ impl Preflight for RestoreService {
 
     fn ec2(&self) -> Ec2Client {
         self.ec2.clone()
+    }
+
+    fn auto_scaling(&self) -> AutoScalingClient {
+        self.auto_scaling.clone()
     }
 
     async fn check_cluster(

@@ -274,7 +274,7 @@ pub(crate) async fn for_list(
         }
     }
     let groups = async {
-        if observed.has_detached_member() {
+        if observed.has_detached_member() || observed.has_dormant_cluster(time::now()) {
             Box::pin(list_groups(auto_scaling)).await
         } else {
             Ok(Vec::new())

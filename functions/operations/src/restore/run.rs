@@ -46,7 +46,7 @@ pub struct RestoreService {
     pub config: RestoreConfig,
     /// The client for the stack's region.
     pub ec2: Ec2Client,
-    auto_scaling: AutoScalingClient,
+    pub(super) auto_scaling: AutoScalingClient,
     events: EventPublisher,
 }
 

@@ -127,7 +127,10 @@ async fn ready_after_losses_and_skipped_during_recovery() {
 async fn skips_new_and_deleted_clusters_but_reports_missing_backups() {
     let account = LocalAws::account();
     let (plane, _) = start_backed_up_cluster(&account, &["main"]).await;
+    // A deleted cluster has neither volumes nor groups.
     plane.destroy_volumes("main", &ALL_MEMBERS).await;
+    let gone = json!({"is_gone": true});
+    plane.change_groups("master-", gone).await;
     KopsCluster::builder(OTHER_CLUSTER).create(&account).await;
     let [restore, _] = start_functions(&account, &plane).await;
     assert_eq!(

@@ -7,6 +7,7 @@ use etcd_backup_core::recover::{AwsCall, RecoveryRequest, check_report, proposal
 
 use super::clients::RecoverService;
 use crate::RunContext;
+use crate::aws::autoscaling::AutoScalingClient;
 use crate::aws::config::RestoreConfig;
 use crate::aws::ec2::Ec2Client;
 use crate::readiness::Preflight;
@@ -21,6 +22,10 @@ impl Preflight for RecoverService {
 
     fn ec2(&self) -> Ec2Client {
         Ec2Client::new(&self.sdk, self.config.restore.shared.concurrency)
+    }
+
+    fn auto_scaling(&self) -> AutoScalingClient {
+        AutoScalingClient::new(&self.sdk)
     }
 
     async fn check_cluster(
