@@ -1,5 +1,7 @@
 //! Tests that no new snapshot or volume inherits a Cloud Custodian mark.
 
+use std::time::Duration;
+
 use scenarios::cli::TestShell;
 use scenarios::control_plane::Joining;
 use scenarios::resources::RecordedCall;
@@ -8,6 +10,7 @@ use scenarios::{KopsCluster, LocalAccount, LocalAws};
 
 use crate::copy::{FIRST_RUN, run_at, standby_snapshots, start_copy};
 use crate::etcds::{CLUSTER, POINT};
+use crate::recover::{ALL_MEMBERS, assert_recover_succeeds, is_restored};
 
 /// The default key and message of the `mark-for-op` action (`c7n/tags.py`).
 const MARK: (&str, &str) = (
@@ -86,4 +89,32 @@ async fn marked_snapshots_pass_no_mark_to_copies_or_restored_volumes() {
     created.extend(copies.map(|copy| copy.tags));
     assert_eq!(created.len(), 6);
     assert_only_label_inherited(&created);
+}
+
+#[tokio::test]
+async fn recovery_finishes_with_marked_volumes_that_0_14_has_created() {
+    let account = LocalAws::account();
+    let plane = marked_cluster(&account).await.start().await;
+    let point = plane.kops.verified_point("main", POINT).await;
+    for (member, snapshot) in &point {
+        plane
+            .capture(plane.kops.volume("main", member), snapshot)
+            .await;
+    }
+    plane.destroy_volumes("main", &ALL_MEMBERS).await;
+    account.clear_calls().await;
+    let creation = account.on_next("CreateVolume").body_lacks("DryRun");
+    creation.delay_response(Duration::from_mins(1)).await;
+    // With this setting, `CreateVolume` gets the parameters that 0.14 sent without it.
+    let earlier = plane
+        .cli()
+        .env("VOLUME_TAGS", &format!("{}={},", MARK.0, MARK.1));
+    earlier
+        .run_and_kill("recover --yes", account.wait_for_new_volumes(3))
+        .await;
+
+    assert_recover_succeeds(&plane.cli(), "", "recovered").await;
+
+    assert!(is_restored(&account, &plane, "main").await);
+    assert_eq!(account.volumes().await.len(), 3);
 }

@@ -25,7 +25,7 @@ explained! {
     NotFound = "NotFound" =>
         "Check the cluster name and region. If you deleted the cluster, [accept the \
          deletion](backup.md#deleted-clusters)",
-    /// A volume's tags do not clearly identify its cluster or member, or mark it for cleanup.
+    /// A volume's tags do not clearly identify its cluster or member.
     VolumeTagsUnclear = "VolumeTagsUnclear" => "Correct the tags",
     /// A member has a new volume, possibly a blank one created by kops.
     VolumeReplaced = "VolumeReplaced" =>

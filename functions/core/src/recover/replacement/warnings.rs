@@ -7,8 +7,7 @@ use super::blank_volume::{blank_volume, describe_volume};
 use super::plan::{ReplacementPlan, member_ref};
 use crate::model::ec2::ids::{MemberRef, VolumeId};
 use crate::model::volume_plan::warnings::{
-    cleanup_mark_warnings, default_encryption_warnings, discovery_warning, name_change_warning,
-    predict_blank_discovery,
+    default_encryption_warnings, discovery_warning, name_change_warning, predict_blank_discovery,
 };
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 
@@ -75,8 +74,7 @@ fn blank_volume_warnings(
 ) -> Option<Vec<Warning>> {
     let (_, old_tags) = describe_volume(observed, member_ref, old).ok()?;
     let new = blank_volume(observed, member_ref, old, settings).ok()?;
-    let mut warnings = cleanup_mark_warnings(member_ref, &new.all_tags());
-    warnings.extend(name_change_warning(&old_tags, member_ref));
+    let mut warnings = Vec::from_iter(name_change_warning(&old_tags, member_ref));
     if let Some(default) = &observed.encryption
         && default.is_enabled
         && !new.settings.encrypted

@@ -11,7 +11,6 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::tags;
 use crate::model::ec2::volume::{Volume, VolumeState};
 use crate::model::recovery::record::RestoredEtcdCluster;
-use crate::model::volume_plan::new_volume::NewVolume;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 use crate::model::volume_plan::planned_volume::PlannedVolume;
 use crate::recover::action::{
@@ -101,7 +100,7 @@ impl RecoveryVolumes<'_> {
                 self.planned_volumes().map_err(RecoveryAction::stop)?
             {
                 if !observed.created.contains_key(&snapshot) {
-                    calls.push(self.creation(planned_volume.new)?);
+                    calls.push(self.creation(planned_volume)?);
                 }
             }
             require_calls(calls)?;
@@ -126,24 +125,33 @@ impl RecoveryVolumes<'_> {
     }
 
     /// Returns the call that creates this volume, with a client token that EC2 has not rejected.
-    fn creation(self, mut new: NewVolume) -> StepStatus<AwsCall> {
+    fn creation(self, planned_volume: PlannedVolume) -> StepStatus<AwsCall> {
         let Self {
             observed,
             record,
             now,
             ..
         } = self;
+        let PlannedVolume {
+            mut new,
+            cleanup_marks,
+            ..
+        } = planned_volume;
         let snapshot = &new.snapshot;
-        let exists = observed.volumes.iter().any(|volume| {
+        let existing = observed.volumes.iter().find(|volume| {
             volume.snapshot.as_ref() == Some(snapshot)
                 && !volume.is_deleting_or_deleted()
                 && tags::has_value(&volume.tags, tags::RESTORE, record.id.as_str())
         });
+        // Version 0.14 passed the marks on, and EC2 returns its volume only for the same call.
+        if existing.is_some_and(|volume| tags::contains_all(&volume.tags, &cleanup_marks)) {
+            new.custom_tags.extend(cleanup_marks);
+        }
         match observed
             .sent_tokens
             .choose(&new.client_token, record.id.planned_at(), now)
         {
-            TokenChoice::Send { token, spent } if spent == 0 || !exists => {
+            TokenChoice::Send { token, spent } if spent == 0 || existing.is_none() => {
                 new.client_token = token;
                 Ok(AwsCall::CreateVolume(Box::new(new)))
             }

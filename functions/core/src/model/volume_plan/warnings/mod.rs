@@ -1,13 +1,11 @@
 //! Warnings about the new volumes, shown to the operator before the cutover.
 
 mod changed_settings;
-mod cleanup_marks;
 mod differences;
 mod encryption;
 mod forecast;
 
 pub(crate) use changed_settings::kept_settings_warnings;
-pub(crate) use cleanup_marks::cleanup_mark_warnings;
 pub(crate) use differences::{
     custom_tag_warnings, name_change_warning, volume_difference_warnings,
 };
