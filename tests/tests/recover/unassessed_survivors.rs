@@ -121,7 +121,10 @@ async fn survivor_with_a_backed_up_duplicate_is_kept_once_that_is_untagged() {
     let function = plane.recover_function().start().await;
 
     let (summary, _) = expect_question(&function).await;
-    assert!(summary.contains(&copy) && summary.contains(&original.id));
+    assert!(
+        summary.contains(&format!("delete-tags --resources {copy}")),
+        "{summary}"
+    );
 
     account.untag(&copy, &["k8s.io/etcd/main"]).await;
     let planned = invoke_expecting(&function, &json!({}), "planned").await;

@@ -9,6 +9,8 @@ use super::target::RecoveryTarget;
 use super::unassessed::{MissingEvidence, UnassessedSurvivor};
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::members::DuplicateChoice;
+use crate::model::members::replacement::TaggedVolume;
 use crate::model::raft::quorum;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 
@@ -60,8 +62,7 @@ impl<'a> SurvivorCandidates<'a> {
                 volumes.insert(member, only);
             } else {
                 skipped.push(format!("member {member} has several volumes"));
-                let ids = member_volumes.iter().map(|volume| volume.id.clone());
-                let cause = MissingEvidence::SeveralVolumes(ids.collect());
+                let cause = several_volumes(&member, &member_volumes, target, records);
                 ambiguous.push(UnassessedSurvivor { member, cause });
             }
         }
@@ -71,6 +72,23 @@ impl<'a> SurvivorCandidates<'a> {
             ambiguous,
         }
     }
+}
+
+fn several_volumes(
+    member: &Member,
+    volumes: &[&Volume],
+    target: &RecoveryTarget<'_>,
+    records: &[RecoveryRecord],
+) -> MissingEvidence {
+    let members = &target.members.member_list;
+    let mut untag = Vec::new();
+    let choice = members.choose_duplicate(member, volumes, &target.points.all, records);
+    if let DuplicateChoice::Keep(kept) = choice {
+        let others = volumes.iter().filter(|volume| volume.id != kept.id);
+        untag.extend(others.map(|volume| TaggedVolume::new(volume).untag_command()));
+    }
+    let volumes = volumes.iter().map(|volume| volume.id.clone()).collect();
+    MissingEvidence::SeveralVolumes { volumes, untag }
 }
 
 /// Returns whether this volume was created blank, but a member may have joined etcd on it since the

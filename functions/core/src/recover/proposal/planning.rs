@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{links, text};
 
 use super::ambiguous_data::{
     accepted_data_warning, ensure_data_not_replaced, ensure_live_data_not_replaced,
@@ -234,12 +234,10 @@ fn plan_rollback(
     warnings.extend(points.verdict_warnings(point, proposer.now));
     warnings.extend(checked.warnings);
     if let Some(reason) = reason {
-        let message = text![
-            "{reason}. All members will be rolled back to the recovery point. The survivors' \
-             volumes will be retired, and `export` can save their data from a snapshot (",
-            links::RESTORE_BACKUP,
-            ")"
-        ];
+        let message = format!(
+            "{reason}. All members will be rolled back to the recovery point, and the survivors' \
+             volumes retired. `export` can save their data from any snapshot that the result names"
+        );
         warnings.push(etcd_cluster.warning(WarningType::WritesLost, message));
     } else if members.quorum() == QuorumState::Lost && !members.volumes_with_data.is_empty() {
         warnings.push(survivor_data_warning(

@@ -3,17 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Remedy, Text, join};
+use etcd_backup_contract::advice::{Remedy, Shell, Text, join};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::recover::{EVENTS, Recover};
+use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::text;
 
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
 use crate::model::ec2::ids::{EtcdCluster, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
-use crate::model::members::abandon_members_advice;
+use crate::model::members::{QuorumState, abandon_members_advice};
 use crate::model::recovery::record::RestoredEtcdCluster;
 use crate::model::snapshot::SnapshotState;
 use crate::recover::points::MAIN;
@@ -42,8 +43,12 @@ pub(super) enum MissingEvidence {
         volume: VolumeId,
         error: Text,
     },
-    /// Nothing shows which of these the member ran on.
-    SeveralVolumes(Vec<VolumeId>),
+    /// A rebuild would leave all of them tagged.
+    SeveralVolumes {
+        volumes: Vec<VolumeId>,
+        /// The commands that untag the others, if the evidence shows which one to keep.
+        untag: Vec<Shell>,
+    },
 }
 
 impl MissingEvidence {
@@ -81,7 +86,7 @@ impl MissingEvidence {
             | Self::SnapshotPending(volume)
             | Self::SnapshotFailed { volume, .. }
             | Self::Unreadable { volume, .. } => Some(volume),
-            Self::SeveralVolumes(_) => None,
+            Self::SeveralVolumes { .. } => None,
         }
     }
 }
@@ -102,12 +107,16 @@ impl UnassessedSurvivor {
             MissingEvidence::Unreadable { volume, error } => {
                 text!["{volume} of member {member} could not be checked: ", error]
             }
-            MissingEvidence::SeveralVolumes(volumes) => {
+            MissingEvidence::SeveralVolumes { volumes, untag } => {
                 let volumes = join(volumes);
-                text![
-                    "member {member} has the volumes {volumes}. Remove kops' tags from the one \
-                     that etcd did not run on"
-                ]
+                let mut message = text![
+                    "member {member} has the volumes {volumes}. Keep the one on which etcd ran \
+                     last, and remove kops' tags from the others"
+                ];
+                if !untag.is_empty() {
+                    message.push(text![": ", Text::join(untag.clone(), ", ")]);
+                }
+                message
             }
         }
     }
@@ -143,14 +152,16 @@ pub(super) fn ensure_survivors_assessed(
     }
     let mut answers = text![
         "To keep it, remove the cause or wait, and then ",
-        Remedy::again()
+        proposer.request.to_command(&proposer.observed.cluster)
     ];
     for etcd_cluster in &at_stake {
         if planned[etcd_cluster.target.points.name()].rebuild.is_some() {
             answers = answers.and(rebuild_without(proposer, etcd_cluster));
         }
     }
-    let answers = answers.and(roll_back(proposer, &at_stake, planned));
+    let answers = answers
+        .and(roll_back(proposer, &at_stake, planned))
+        .and(restore_manually(proposer, &at_stake));
     let message = Text::from_steps([question, answers]);
     Err(Refusal::new(RefusalKind::SnapshotNotCompleted, message))
 }
@@ -203,6 +214,10 @@ fn roll_back(
     let rollback = Recover {
         etcd_cluster: selection.etcd_cluster,
         at: selection.at,
+        // Damaged members still have their volumes.
+        replace: at_stake
+            .iter()
+            .any(|it| it.target.members.quorum() == QuorumState::Damaged),
         ..again
     };
     let mut advice = text![
@@ -214,4 +229,22 @@ fn roll_back(
         advice.push(text![". A second recovery then rebuilds {rebuilt}"]);
     }
     Some(advice)
+}
+
+/// A recovery checks etcd's health with snapshots, so it stops halfway while EC2 takes none.
+fn restore_manually(proposer: &Proposer<'_>, at_stake: &[AtStake<'_>]) -> Option<Text> {
+    let mut survivors = at_stake.iter().flat_map(|it| &it.survivors);
+    if !survivors.any(|it| matches!(it.cause, MissingEvidence::SnapshotFailed { .. })) {
+        return None;
+    }
+    let plan = Event {
+        mode: Some(Mode::Plan),
+        cluster: Some(proposer.observed.cluster.to_string()),
+        ..Event::default()
+    };
+    Some(text![
+        "A recovery cannot finish while no volume can be snapshotted. To restore manually in that \
+         case, ",
+        Remedy::send(plan)
+    ])
 }
