@@ -1,5 +1,7 @@
 //! `objects find` leads to an object's last state, which is usually in no recovery point.
 
+use scenarios::TestFunction;
+
 use super::*;
 
 impl LatestDataFixture<'_> {
@@ -59,4 +61,22 @@ async fn find_offers_the_point_if_a_gap_hides_the_deletion() {
     let found = fixture.shell.run("objects find --kind cm --name c22").await;
     assert!(found.text().contains("may be missing"), "{found:?}");
     assert!(fixture.value_from(found.next_command()).await.is_string());
+}
+
+#[tokio::test]
+async fn summary_does_not_call_the_point_before_a_gap_the_last_state() {
+    let account = LocalAws::account();
+    let fixture = LatestDataFixture::new(&account, &["a"]).await;
+    fixture.seed_point("11:36:50", &[COMPACTED]).await;
+    fixture.seed_point("11:37:40", &["3.6-before"]).await;
+    let objects = TestFunction::named("objects")
+        .account(&account)
+        .start()
+        .await;
+
+    let find = json!({"mode": "find", "cluster": CLUSTER, "kind": "cm", "name": "c22"});
+    let found = objects.invoke(find).await.unwrap();
+
+    let summary = found["summary"].as_str().unwrap();
+    assert!(summary.contains("lacks any later changes"), "{summary}");
 }

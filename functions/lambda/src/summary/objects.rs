@@ -1,7 +1,8 @@
 //! Summarizes `objects` responses.
 
+use etcd_backup_contract::advice::Request;
 use etcd_backup_contract::humanize::count;
-use etcd_backup_contract::objects::Response;
+use etcd_backup_contract::objects::{FoundAt, Response};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::WarningType;
 
@@ -31,11 +32,7 @@ fn describe(response: &Response) -> String {
             differences.removed.len(),
             differences.changed.len()
         ),
-        Response::Find(found) => format!(
-            "Found {} in recovery point {}. `next_steps` has the event for the last state.",
-            count(found.objects.len(), "object"),
-            found.source.recovery_point
-        ),
+        Response::Find(found) => describe_found(found),
         Response::List(inventory) => {
             let objects: u64 = inventory.objects.iter().map(|kind| kind.count).sum();
             format!("Counted the objects by kind and namespace: {objects} in total.")
@@ -47,4 +44,17 @@ fn describe(response: &Response) -> String {
             count(log.gaps.len(), "gap")
         ),
     }
+}
+
+fn describe_found(found: &FoundAt) -> String {
+    let mut requests = found.next_steps.iter().flat_map(|it| it.what.requests());
+    let state = match requests.next() {
+        Some(Request::Objects(get)) if get.recovery_point.is_none() => "the last state",
+        _ => "that point, which lacks any later changes",
+    };
+    format!(
+        "Found {} in recovery point {}. `next_steps` has the event for {state}.",
+        count(found.objects.len(), "object"),
+        found.source.recovery_point
+    )
 }

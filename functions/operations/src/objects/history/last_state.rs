@@ -29,7 +29,9 @@ impl HistoryCursor<'_> {
         let period = match self.next().await {
             Ok(Some(period)) => period,
             Ok(None) => return Ok(Err("the history cannot be read".into())),
-            Err(ObjectsError::Inaccessible(reason)) => return Ok(Err(reason.into())),
+            Err(ObjectsError::Inaccessible(reason) | ObjectsError::ReadFailed(reason)) => {
+                return Ok(Err(reason.into()));
+            }
             Err(error) => return Err(error),
         };
         let timeline = period.add_to(Timeline::new(self.wanted())).await?;
