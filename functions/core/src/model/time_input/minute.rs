@@ -15,7 +15,7 @@ impl TypedMinute {
         let text = normalize_input(input);
         let (text, _) = split_zone(&text);
         let lacks_seconds = match text.matches(':').count() {
-            0 => text.contains("AM") || text.contains("PM"),
+            0 => text.contains("AM") || text.contains("PM") || is_short_basic_format(text),
             colons => colons == 1,
         };
         lacks_seconds.then_some(Self(time))
@@ -28,6 +28,14 @@ impl TypedMinute {
     pub(crate) fn contains(self, time: Timestamp) -> bool {
         (SignedDuration::ZERO..SignedDuration::from_mins(1)).contains(&time.duration_since(self.0))
     }
+}
+
+/// Returns whether the text ends in ISO 8601's `T13` or `T1307`.
+fn is_short_basic_format(text: &str) -> bool {
+    text.rsplit_once('T').is_some_and(|(_, time)| {
+        let digits = time.bytes().take_while(u8::is_ascii_digit).count();
+        matches!(digits, 2 | 4)
+    })
 }
 
 /// Writes `time`, which was parsed from `input`, so that it means the same whenever and wherever it
