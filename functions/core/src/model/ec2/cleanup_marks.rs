@@ -5,13 +5,17 @@
 
 use super::tags;
 
-/// Returns whether the value ends in `<action>@<date>`. Each policy chooses the tag's key and the
-/// text before the last colon (Cloud Custodian's `marked-for-op` filter).
+/// Returns whether the value is `<message>: <action>@<date>`. Each policy chooses the tag's key and
+/// the message (Cloud Custodian's `marked-for-op` filter). Without a message, only a deletion counts,
+/// because values such as `etcd@2026-11-23` are common.
 pub(crate) fn is_cleanup_mark(key: &str, value: &str) -> bool {
     let last_part = value.rsplit(':').next().unwrap_or(value);
-    let Some((_action, date)) = last_part.split_once('@') else {
+    let Some((action, date)) = last_part.split_once('@') else {
         return false;
     };
+    if !value.contains(':') && action.trim() != "delete" {
+        return false;
+    }
     let Some((year, rest)) = date.split_once(['/', '-']) else {
         return false;
     };
@@ -31,6 +35,8 @@ mod tests {
             ("unused: see wiki:detach@2026-12-01 0400 UTC", true),
             ("owner: ops@team-a.example.com", false),
             ("ops@2026-team.example.com", false),
+            ("delete@2026/12/01", true),
+            ("etcd@2026-11-23", false),
             ("2026/12/01", false),
         ] {
             assert_eq!(is_cleanup_mark("status", value), expected, "{value}");
