@@ -116,15 +116,19 @@ async fn save_never_overwrites_undo_event() {
 /// Only root can create a file for another user, and root may change any such file's mode. So this
 /// uses one that Linux lets a process write, but nobody `chmod` (`proc_setattr`, `fs/proc/base.c`).
 #[tokio::test]
-async fn file_that_cannot_be_made_private_is_refused_before_the_apply() {
+async fn file_that_cannot_be_written_or_made_private_is_refused_before_the_apply() {
     let account = LocalAws::account();
     let shell = shell_with_plans(&account).await;
     let before = account.volumes().await;
 
-    let refused = shell.run("apply events.json --save /proc/self/comm").await;
+    shell.run_shell("ln -s missing/file dangling").await;
 
-    assert_eq!(account.volumes().await, before, "{refused:?}");
-    assert_eq!(refused.code, 2, "{refused:?}");
+    for path in ["/proc/self/comm", "missing/", "dangling"] {
+        let refused = shell.run(&format!("apply events.json --save {path}")).await;
+
+        assert_eq!(account.volumes().await, before, "{refused:?}");
+        assert_eq!(refused.code, 2, "{refused:?}");
+    }
     shell.run_json("apply events.json --save new.json").await;
     assert_eq!(shell.run_json("undo new.json").await["outcome"], "undone");
 }

@@ -33,7 +33,10 @@ impl SaveFile {
                 .open(path)
                 .and_then(|_| make_private(path))
                 .and_then(|()| temp_file_beside(path).or_else(|_| tempfile::tempfile())),
-            Err(_) => temp_file_beside(path),
+            Err(_) if path.as_os_str().as_encoded_bytes().ends_with(b"/") => {
+                Err(io::ErrorKind::IsADirectory.into())
+            }
+            Err(_) => temp_file_beside(&follow_link(path)),
         };
         Ok(Self {
             path: path.to_owned(),
@@ -61,6 +64,14 @@ impl SaveFile {
             .open(&self.path)?;
         io::copy(&mut self.file, &mut saved)?;
         Ok(())
+    }
+}
+
+/// Returns where a missing file would be created, since `path` may be a dangling symlink.
+fn follow_link(path: &Path) -> PathBuf {
+    match fs::read_link(path) {
+        Ok(target) => parent_dir(path).join(target),
+        Err(_) => path.to_owned(),
     }
 }
 
