@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::backup::{hours_ago, scheduled_event};
 
 const FAILURES: [(&str, u16); 2] = [("UnauthorizedOperation", 403), ("InternalError", 500)];
-const OPTIONAL_ACTIONS: [&str; 9] = [
+pub(crate) const OPTIONAL_ACTIONS: [&str; 9] = [
     "DeleteSnapshot",
     "DescribeAutoScalingGroups",
     "DescribeInstanceStatus",

@@ -278,9 +278,11 @@ async fn cli_backs_up_prunes_restores_and_undoes() {
             let mut arguments = format!("plan --snapshot {snapshot} --replace --allow-unordered");
             if members.len() > 1 {
                 let refused = shell.run(&arguments).await;
-                let whole_point = refused.next_command().trim_start_matches("etcd-backup ");
-                let (whole_point, _) = whole_point.split_once(" --save").unwrap();
-                arguments = whole_point.to_owned();
+                let mut lines = refused.stdout.lines().map(str::trim);
+                let answer = lines.find(|line| line.contains(" --recovery-point "));
+                let answer = answer.unwrap_or_else(|| panic!("{refused:?}"));
+                let whole_point = answer.split(" --save").next().unwrap();
+                arguments = whole_point.trim_start_matches("etcd-backup ").to_owned();
             }
             let plan = shell.run_json(&arguments).await;
             shell.run_json(&format!("apply {}", plan["apply"])).await

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::operator::{Invocation, MAX_INVOCATIONS, parts, summary};
 use super::*;
+use crate::failing_actions::OPTIONAL_ACTIONS;
 use crate::recover::ALL_MEMBERS;
 
 const BOTH: [&str; 2] = ["main", "events"];
@@ -121,6 +122,27 @@ async fn ordinary_restores_stay_within_their_budgets() {
         assert_eq!(volumes.len(), members.len() * etcds.len());
         assert!(volumes.iter().all(|it| it.snapshot.is_some()));
     }
+}
+
+#[tokio::test]
+async fn six_lost_volumes_take_four_events_without_any_optional_lookup() {
+    let account = LocalAws::account();
+    lose_cluster(&account, &ALL_MEMBERS, &BOTH, "etcd-manager").await;
+    for action in OPTIONAL_ACTIONS
+        .into_iter()
+        .chain(["DescribeAvailabilityZones"])
+    {
+        let denial = account.fail_next(action).always();
+        denial.with_error("UnauthorizedOperation", 403).await;
+    }
+
+    let responses = follow(&account, json!({})).await;
+
+    assert_eq!(responses.len(), 4, "{responses:#?}");
+    let volumes = account.volumes().await.into_iter();
+    let restored = volumes.filter(|it| it.snapshot.is_some());
+    let live = restored.filter(|it| it.tags.contains_key("KubernetesCluster"));
+    assert_eq!(live.count(), 6);
 }
 
 #[tokio::test]

@@ -61,7 +61,7 @@ impl ExportSituation {
 
 /// Returns the data that the store gets without a fault.
 async fn export_with_each_fault(situation: ExportSituation) -> Vec<String> {
-    let offer = fail_each_action(&[], async |fault| {
+    let offer = fail_each_action(async |fault| {
         let account = LocalAws::account();
         let disks = situation.create(&account).await;
         let bucket = account.bucket("backups").await;

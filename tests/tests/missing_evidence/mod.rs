@@ -86,12 +86,8 @@ async fn attempt(
 /// Asserts that no failing action changes the offered data, or stops another node. Returns the
 /// offer without a fault.
 ///
-/// `run` resets the situation and makes one [`attempt`]. The `unavoidable` actions could pass only
-/// by blocking a restore, so they may change the offer, provided that its summary names them.
-async fn fail_each_action(
-    unavoidable: &[&str],
-    mut run: impl AsyncFnMut(Option<Fault<'_>>) -> Attempt,
-) -> Offer {
+/// `run` resets the situation and makes one [`attempt`].
+async fn fail_each_action(mut run: impl AsyncFnMut(Option<Fault<'_>>) -> Attempt) -> Offer {
     let Attempt {
         offer: expected,
         actions,
@@ -104,10 +100,8 @@ async fn fail_each_action(
             let offer = run(Some(fault)).await.offer;
             let keeps_data = offer.data.is_empty() || offer.data == expected.data;
             let keeps_nodes = offer.stopped_zones.is_subset(&expected.stopped_zones);
-            let is_excused =
-                unavoidable.contains(&action.as_str()) && offer.summary.contains(action);
-            if !(keeps_data && keeps_nodes || is_excused) {
-                violations.push((fault, offer));
+            if !keeps_data || !keeps_nodes {
+                violations.push(format!("{fault:?}: {:?}: {}", offer.data, offer.summary));
             }
         }
     }

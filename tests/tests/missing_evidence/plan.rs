@@ -37,7 +37,7 @@ fn restored_members(site: &Site, plan: &Value) -> BTreeMap<String, String> {
 /// Returns the data that is offered without a fault, for each member.
 async fn plan_with_each_fault(situation: Situation) -> Vec<String> {
     let mut site = Site::create(situation).await;
-    let offer = fail_each_action(&[], async |fault| {
+    let offer = fail_each_action(async |fault| {
         site.reset().await;
         let operator = follow_summaries(&site, situation.first_event());
         attempt(&site.account, fault, operator).await

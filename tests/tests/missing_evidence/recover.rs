@@ -43,7 +43,7 @@ fn planned_data(site: &Site, plan: &Value) -> BTreeMap<String, String> {
 /// Returns the data that is offered without a fault, for each etcd cluster.
 async fn recover_with_each_fault(situation: Situation) -> Vec<String> {
     let mut site = Site::create(situation).await;
-    let offer = fail_each_action(&[], async |fault| {
+    let offer = fail_each_action(async |fault| {
         site.reset().await;
         let operator = request_plan(&site, situation.first_event());
         attempt(&site.account, fault, operator).await

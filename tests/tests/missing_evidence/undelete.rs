@@ -181,6 +181,6 @@ impl Incident {
 #[ignore = "needs Kubernetes"]
 async fn no_fault_restores_the_state_of_the_last_backup() {
     let incident = Incident::record().await;
-    let offer = fail_each_action(&[], async |fault| Box::pin(incident.undelete(fault)).await).await;
+    let offer = fail_each_action(async |fault| Box::pin(incident.undelete(fault)).await).await;
     assert_eq!(offer.data["login"], r#""rotated""#, "{offer:?}");
 }
