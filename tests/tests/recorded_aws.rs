@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use scenarios::cli::TestShell;
 use scenarios::{
     DiskFixture, KopsCluster, LocalAccount, LocalAws, RunningFunction, TestFunction, clock, events,
 };
@@ -198,6 +199,24 @@ async fn snapshots_that_follow_a_backup_at_once_wait_out_the_interval() {
         !result["warnings"].to_string().contains("NotExamined"),
         "{result:#}"
     );
+}
+
+#[tokio::test]
+async fn two_backups_that_are_too_soon_do_not_keep_refusing_each_other() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]).single_node();
+    cluster.create(&account).await;
+    account.use_recorded_delays().await;
+    let shell = TestShell::new(&account);
+    let back_up_after = async |seconds| {
+        clock::sleep(Duration::from_secs(seconds)).await;
+        shell.run_json("backup").await;
+    };
+    back_up_after(0).await;
+
+    tokio::join!(back_up_after(2), back_up_after(6));
+
+    assert_eq!(account.snapshots().await.len(), 3);
 }
 
 #[tokio::test]

@@ -38,6 +38,8 @@ pub(super) struct SnapshotAttempts<'a> {
     held_permit: Option<Permit>,
     last_error: Option<AwsError>,
     backoff: Backoff,
+    /// How often EC2 has refused the snapshot as too soon.
+    early_attempts: u32,
     /// The deadline for retrying errors that may persist. Set at the first such error.
     retry_deadline: Option<Deadline>,
     /// Blocks other etcd clusters from starting while this member waits for pending snapshot
@@ -60,6 +62,7 @@ impl<'a> SnapshotAttempts<'a> {
             held_permit: permit,
             last_error: None,
             backoff: ec2_backoff(),
+            early_attempts: 0,
             retry_deadline: None,
             waiter_guard: None,
         }
@@ -199,7 +202,10 @@ impl<'a> SnapshotAttempts<'a> {
             .get_or_insert_with(|| early_retry_deadline(self.deadline));
         let loan = self.context.pending.lend_reservation();
         let delay = if error.kind == AwsErrorKind::SnapshotTooSoon {
-            SNAPSHOT_INTERVAL
+            // If two runs wait two intervals each, one of them finds a whole interval free. A random
+            // wait would separate the snapshots of a point.
+            self.early_attempts += 1;
+            SNAPSHOT_INTERVAL * self.early_attempts
         } else {
             self.backoff.next_delay()
         };
