@@ -18,14 +18,15 @@ use etcd_backup_operations::aws::time;
 /// Adds the warnings that an operator must read before confirming a plan.
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
-        DataReplaced, EncryptionChanges, NewerBackup, NewerPointPassedOver, NoProgress,
-        OtherHistory, VolumeReplaced, VotersMissing, WritesLost,
+        DataReplaced, EncryptionChanges, EtcdWillUpgrade, NewerBackup, NewerPointPassedOver,
+        NoProgress, OtherHistory, VolumeReplaced, VotersMissing, WritesLost,
     };
     for warning in warnings {
         if matches!(
             warning.kind,
             DataReplaced
                 | EncryptionChanges
+                | EtcdWillUpgrade
                 | NewerBackup
                 | NewerPointPassedOver
                 | NoProgress

@@ -243,3 +243,21 @@ async fn denied_encryption_default_warns() {
         "{plan}"
     );
 }
+
+#[tokio::test]
+async fn summary_says_that_a_rolled_back_upgrade_would_be_repeated() {
+    let account = LocalAws::account();
+    let (plane, _) = start_backed_up_cluster(&account, &["main"]).await;
+    let spec = r#"{"memberCount": 3, "etcdVersion": "3.6.11"}"#;
+    let key = plane.control_key("main", "etcd-cluster-spec");
+    plane.state.put(&key, spec).await;
+    let function = plane.recover_function().start().await;
+
+    let plan = invoke_expecting(&function, &json!({"replace": true}), "planned").await;
+
+    let summary = plan["summary"].as_str().unwrap();
+    assert!(
+        summary.contains("#roll-back-a-failed-etcd-upgrade"),
+        "{summary}"
+    );
+}
