@@ -215,3 +215,24 @@ async fn wiped_main_and_lost_events_are_restored_together_to_their_own_points() 
     assert_eq!(site.restored_point("main").await, Some(hours_ago(3)));
     assert_eq!(site.restored_point("events").await, Some(hours_ago(1)));
 }
+
+#[tokio::test]
+async fn empty_point_is_not_called_the_last_before_a_second_wipe() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    let good = site.back_up_after(1, OLD).await;
+    site.back_up_after(1, NEW).await;
+    site.follow(json!({})).await;
+    assert_eq!(site.restored_point("main").await.as_deref(), good.as_str());
+    site.back_up_after(1, NEW).await;
+
+    let dashboard = scenarios::dashboard::Dashboard::start(&account).await;
+    let page = dashboard.open(CLUSTER, "main").await.text();
+
+    let mut rows = page
+        .lines()
+        .filter(|row| row.contains("last point before etcd's data"));
+    let time = &good.as_str().unwrap()[11..16];
+    assert!(rows.next().unwrap().contains(time), "{page}");
+    assert_eq!(rows.next(), None, "{page}");
+}

@@ -40,13 +40,13 @@ impl Lineage {
                 let branch = Branch::new(self, first.line, None);
                 let mut earlier = series[..index].iter();
                 let parent = earlier.rfind(|(slot, it)| branch.includes(it.line, slot.time()));
-                let left_behind = &series[index - 1];
-                kept.extend(
-                    parent
-                        .into_iter()
-                        .chain([left_behind])
-                        .map(|(slot, _)| (*slot, reason)),
-                );
+                let parent = parent.map(|(slot, _)| *slot);
+                kept.extend(parent.map(|slot| (slot, reason)));
+                // Only a restore or an undo leaves a point that is no ancestor.
+                let (left_behind, _) = series[index - 1];
+                if parent != Some(left_behind) {
+                    kept.push((left_behind, KeepReason::VolumeReplaced));
+                }
                 // A late undo is known by both ends of what it has left behind.
                 let earlier = series[..index].iter().rev();
                 let left = earlier.take_while(|(_, it)| it.line > first.line).count();
