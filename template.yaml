@@ -295,9 +295,10 @@ Parameters:
     Type: CommaDelimitedList
     Default: ""
     Description: >-
-      The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes. Without them,
-      verification and restores fail. The AWS managed key aws/ebs needs no entry. With CopyFromRegion, also list the
-      source region's keys, and this region's default EBS key if it is customer managed.
+      The comma-separated ARNs of the customer managed KMS keys that encrypt your etcd volumes or their snapshots.
+      Keep an earlier key listed while a snapshot has it. Without them, verification and restores fail. The AWS managed
+      key aws/ebs needs no entry. With CopyFromRegion, also list the source region's keys, and this region's default EBS
+      key if it is customer managed.
     AllowedPattern: '^$|^arn:aws[a-z-]*:kms:[a-z0-9-]+:[0-9]{12}:key/[A-Za-z0-9-]{1,256}$'
     ConstraintDescription: must be ARNs of KMS keys (not aliases) such as arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab, separated by commas, or empty
   ForeignSnapshots:

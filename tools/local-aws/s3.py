@@ -24,6 +24,7 @@ class LocalS3(Uploads):
         """A copy has one part, so S3 computes its checksum anew (user guide, "Checking object integrity")."""
         response = super().copy_object()
         key = self._current()
+        key.last_modified = self.account.now()
         if key.checksum_value:
             key.checksum_value = checksums.computed(key.checksum_algorithm, key.value)
             key.checksum_type = "FULL_OBJECT"

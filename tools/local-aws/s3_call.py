@@ -7,7 +7,7 @@ from uuid import uuid4
 from moto.core.request import Request as MotoRequest
 from moto.core.responses import ActionResult
 from moto.s3.exceptions import BucketAlreadyExists, S3ClientError
-from moto.s3.models import FakeBucket, S3Backend, s3_backends
+from moto.s3.models import FakeBucket, FakeDeleteMarker, S3Backend, s3_backends
 from moto.s3.responses import S3Response
 
 import checksums
@@ -35,6 +35,14 @@ def create_bucket(backend: S3Backend, bucket_name: str, *rest: Any, **named: Any
     return moto_create_bucket(backend, bucket_name, *rest, **named)
 
 
+def set_delete_marker(backend: S3Backend, bucket_name: str, key_name: str) -> FakeDeleteMarker:
+    marker = moto_set_delete_marker(backend, bucket_name, key_name)
+    marker.last_modified = account(backend.account_id).now()
+    return marker
+
+
+moto_set_delete_marker = S3Backend._set_delete_marker
+S3Backend._set_delete_marker = set_delete_marker
 moto_create_bucket = S3Backend.create_bucket
 S3Backend.create_bucket = create_bucket
 s3_backends.bucket_accounts = NoStrangers()

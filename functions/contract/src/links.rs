@@ -46,6 +46,8 @@ impl DocLink {
 
 /// `docs/restore.md#roll-back-a-failed-etcd-upgrade`
 pub const FAILED_ETCD_UPGRADE: DocLink = DocLink("docs/restore.md#roll-back-a-failed-etcd-upgrade");
+/// `docs/restore.md#restore-a-deleted-cluster`
+pub const DELETED_CLUSTER: DocLink = DocLink("docs/restore.md#restore-a-deleted-cluster");
 /// `docs/deploy.md#enable-automated-recovery`
 pub const ENABLE_RECOVER: DocLink = DocLink("docs/deploy.md#enable-automated-recovery");
 /// `docs/recover.md#if-etcd-manager-has-a-newer-backup`

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 22] = [
+const MODEL: [&str; 23] = [
     "time_input",
     "event_input",
     "ec2",
@@ -30,6 +30,7 @@ const MODEL: [&str; 22] = [
     "catalog",
     "snapshot_selection",
     "volume_plan",
+    "evidence",
     "readiness",
 ];
 

@@ -2,7 +2,7 @@
 
 use scenarios::LocalAws;
 use scenarios::RawVolume;
-use scenarios::control_plane::ControlPlane;
+use scenarios::control_plane::{ControlPlane, Joining};
 use scenarios::executions::STEP_TIMEOUT;
 use scenarios::resources::SimulatedVolume;
 use serde_json::json;
@@ -213,5 +213,81 @@ async fn recovery_with_a_disabled_key_leads_to_the_snapshots_encryption() {
         shell.run(&format!("{command} --yes")).await;
 
         assert_restored(&account, 3, None, 40).await;
+    }
+}
+
+/// Returns whether a step in one of these responses has this text.
+fn has_step(responses: &[Value], text: &str) -> bool {
+    responses
+        .iter()
+        .any(|it| it["next_steps"].to_string().contains(text))
+}
+
+/// EBS decrypts a snapshot to give its volume another key (EBS user guide, "Amazon EBS encryption
+/// examples").
+#[tokio::test]
+async fn plan_that_changes_the_key_names_both_keys() {
+    let old_key = KEY.replace("key/1234", "key/9999");
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    let volume = site.cluster.volume("main", "a");
+    account
+        .change_volumes(volume)
+        .encrypted_with(old_key.as_str())
+        .await;
+    let point = site.back_up_after(1, OLD).await;
+    account.change_volumes(volume).encrypted_with(KEY).await;
+
+    let rollback = json!({"cluster": CLUSTER, "recovery_point": point, "replace": true});
+    let plan = [site.console.plan.invoke(rollback).await.unwrap()];
+
+    assert!(
+        has_step(&plan, KEY) && has_step(&plan, &old_key),
+        "{plan:#?}"
+    );
+}
+
+/// EC2 cannot shrink a volume, so kops fails until its spec has the snapshot's size (kops#17344).
+#[tokio::test]
+async fn rollback_to_larger_volumes_sets_their_size_in_the_spec() {
+    const STEP: &str = "volumeSize: 80";
+    for uses_recover in [false, true] {
+        let account = LocalAws::account();
+        let cluster = KopsCluster::builder(CLUSTER).etcd(["main"]);
+        let cluster = cluster.create(&account).await;
+        let volumes: Vec<String> = cluster.volumes().map(|it| it.id.clone()).collect();
+        let resize = async |size| {
+            for volume in &volumes {
+                let modify = account.ec2().modify_volume().volume_id(volume);
+                modify.size(size).send().await.unwrap();
+            }
+        };
+        resize(80).await;
+        let plane = cluster.start().await;
+        plane.enable_member_replacement(Joining::Automatic).await;
+        let shell = plane.cli();
+        shell.run_json("backup").await;
+        shell.run_json("verify").await;
+        // The simulated EC2 allows this, in place of a member's move to a smaller volume.
+        resize(25).await;
+
+        let responses = if uses_recover {
+            vec![shell.run_json("recover --replace --yes").await]
+        } else {
+            super::zones::scale_groups(&plane, 0).await;
+            let LambdaConsole { plan, restore, .. } = LambdaConsole::start(&account).await;
+            let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true});
+            let mut planned = plan.invoke(rollback).await.unwrap();
+            let mut first_stage = restore.invoke(planned["apply"].take()).await.unwrap();
+            first_stage["then"]["allow_unattached"] = json!(true);
+            let applied = restore.invoke(first_stage["then"].take()).await.unwrap();
+            let mut status = plan.invoke(json!({})).await.unwrap();
+            vec![applied, status["etcd_clusters"][0].take()]
+        };
+
+        assert_eq!(member_volumes(&account).await[0].size, 80);
+        for response in responses.chunks(1) {
+            assert!(has_step(response, STEP), "{response:#?}");
+        }
     }
 }

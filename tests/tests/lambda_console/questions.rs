@@ -234,3 +234,27 @@ async fn allow_unordered_does_not_skip_the_points_of_a_grown_cluster() {
     site.follow(older).await;
     assert_eq!(site.restored_point("main").await, Some(hours_ago(5 * DAY)));
 }
+
+#[tokio::test]
+async fn status_and_plan_agree_on_the_etcd_clusters_to_restore() {
+    let account = LocalAws::account();
+    let mut cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    cluster.verified_point("main", &hours_ago(2)).await;
+    cluster
+        .verified_point("events", &hours_ago(2))
+        .without_member("a")
+        .await;
+    for etcd in ["main", "events"] {
+        for member in ["a", "b", "c"] {
+            cluster.destroy_volume(etcd, member).await;
+        }
+    }
+    let plan = TestFunction::in_default_stack("plan").account(&account);
+
+    let status = plan.start().await.invoke(json!({})).await.unwrap();
+
+    let offered = events_with(&status["etcd_clusters"][0]["next_steps"][0], "mode").remove(0);
+    for event in [&offered, &status["plan"]] {
+        assert!(event.to_string().contains("events"), "{status:#}");
+    }
+}

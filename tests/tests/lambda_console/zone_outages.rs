@@ -223,3 +223,17 @@ async fn moving_one_volume_of_a_node_moves_the_others_unless_that_is_overridden(
         }
     }
 }
+
+/// Each call takes 20 s if it hangs.
+#[tokio::test]
+async fn joint_plan_asks_for_the_zones_only_once() {
+    let account = LocalAws::account();
+    plane_without_zone_a(&account).await;
+    let console = LambdaConsole::start(&account).await;
+    account.clear_calls().await;
+
+    let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main,events", "replace": true});
+    console.plan.invoke(rollback).await.unwrap();
+
+    assert_eq!(account.calls("DescribeAvailabilityZones").await.len(), 1);
+}

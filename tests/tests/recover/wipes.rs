@@ -48,8 +48,12 @@ async fn answer_covers_each_etcd_cluster_that_was_wiped_in_the_same_interval() {
         assert_eq!(questions.len(), wipes.len(), "{asked:#}");
         let mut planned = Vec::new();
         for question in questions {
-            let answer = &question["advice"].as_array().unwrap().last().unwrap()["do"];
-            let plan = recover.invoke(answer["recover"].clone()).await.unwrap();
+            let mut pieces = question["advice"].as_array().unwrap().iter();
+            let oldest = pieces.rfind(|it| it["do"]["recover"].is_object()).unwrap();
+            let plan = recover
+                .invoke(oldest["do"]["recover"].clone())
+                .await
+                .unwrap();
             assert_eq!(plan["outcome"], "planned", "{plan:#}");
             planned.extend(plan["etcd_clusters"].as_array().unwrap().clone());
         }

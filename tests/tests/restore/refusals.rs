@@ -65,19 +65,49 @@ fn forge_apply_event(event: &Value) -> Value {
 #[tokio::test]
 async fn retiring_attached_volume_requires_allow_attached() {
     let account = LocalAws::account();
-    let instance = single_member_cluster(&account)
-        .await
-        .attach("main", "a")
+    let cluster = single_member_cluster(&account).await;
+    let restore = TestFunction::named("restore")
+        .account(&account)
+        .start()
         .await;
-    let event = main_event(json!({"replace": true}));
-    assert_refused_unless(
-        &account,
-        event,
-        "VolumeAttached",
-        &instance,
-        Some(json!({"allow_attached": true})),
-    )
-    .await;
+    let apply = plan_restore(&restore, main_event(json!({"replace": true}))).await;
+    let instance = cluster.attach("main", "a").await;
+
+    let message = assert_refused(&account, &restore, &apply, "VolumeAttached").await;
+
+    assert!(message.contains(&instance), "{message}");
+    let allowed = main_event(json!({"replace": true, "allow_attached": true}));
+    plan_and_apply(&restore, allowed).await;
+}
+
+#[tokio::test]
+async fn stale_apply_does_not_ask_to_stop_the_nodes() {
+    let account = LocalAws::account();
+    let mut cluster = KopsCluster::builder(CLUSTER)
+        .single_node()
+        .create(&account)
+        .await;
+    for etcd in ["main", "events"] {
+        cluster.verified_point(etcd, POINT).await;
+    }
+    let restore = TestFunction::named("restore")
+        .account(&account)
+        .start()
+        .await;
+    let rollback = main_event(json!({"etcd_cluster": "main,events", "replace": true}));
+    let apply = plan_restore(&restore, rollback).await;
+    cluster.replace("events", "a").await;
+    let mut nodes = Vec::new();
+    for etcd in ["main", "events"] {
+        nodes.push(cluster.attach(etcd, "a").await);
+    }
+
+    let message = assert_refused(&account, &restore, &apply, "PlanChanged").await;
+
+    assert!(
+        !nodes.iter().any(|node| message.contains(node)),
+        "{message}"
+    );
 }
 
 #[tokio::test]

@@ -58,7 +58,9 @@ impl Text {
                     blocks.extend(finish_paragraph(":", &mem::take(&mut paragraph)));
                     blocks.push(MessageBlock::Command(copy.line));
                 }
-                Span::NextStep => blocks.extend(finish_paragraph(".", &mem::take(&mut paragraph))),
+                Span::NextStep | Span::Answers => {
+                    blocks.extend(finish_paragraph(".", &mem::take(&mut paragraph)));
+                }
                 // A command ends its sentence, so drop the punctuation that follows it.
                 Span::Plain(plain) if paragraph.is_empty() && !blocks.is_empty() => {
                     paragraph.push(plain.trim_start_matches(['.', ',', ';', ' ']));

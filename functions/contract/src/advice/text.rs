@@ -65,6 +65,7 @@ enum TextAnnotationKind {
     Subjects(Vec<String>),
     Precondition(Precondition),
     NextStep,
+    Answers,
 }
 
 /// A segment of a message, for front ends to render. JSON uses [`Piece`]s instead, in which
@@ -88,6 +89,8 @@ pub enum Span<'a> {
     Precondition(Precondition),
     /// The boundary between two steps in one message.
     NextStep,
+    /// The boundary between a question and its answers, which are a step of their own.
+    Answers,
     /// A part that each front end renders differently.
     Part {
         /// The structured part.
@@ -108,8 +111,14 @@ impl<'a> Span<'a> {
             | Self::Part { rendered, .. } => rendered,
             Self::Link(link) => link.path(),
             Self::Precondition(precondition) => precondition.as_str(),
-            Self::NextStep => ". ",
+            Self::NextStep | Self::Answers => ". ",
         }
+    }
+
+    /// Returns whether another step begins after this span.
+    #[must_use]
+    pub fn ends_step(&self) -> bool {
+        matches!(self, Self::NextStep | Self::Answers)
     }
 }
 
@@ -192,6 +201,7 @@ impl Text {
                 );
             }
             Span::NextStep => self.add_annotation(span.as_str(), TextAnnotationKind::NextStep),
+            Span::Answers => self.add_annotation(span.as_str(), TextAnnotationKind::Answers),
             Span::Part { part, .. } => self.add_part(part.clone()),
         }
     }
@@ -233,6 +243,7 @@ impl Text {
                 TextAnnotationKind::Subjects(names) => Span::Subjects { names, rendered },
                 TextAnnotationKind::Precondition(precondition) => Span::Precondition(*precondition),
                 TextAnnotationKind::NextStep => Span::NextStep,
+                TextAnnotationKind::Answers => Span::Answers,
             });
             end = range.end;
         }
@@ -372,13 +383,18 @@ impl Text {
         joined
     }
 
-    /// Returns whether the advice begins with a question, and then has an action for each answer.
-    /// At least one of them is an event.
+    /// Creates advice that leaves a choice to the operator. `answers` has an action for each option.
+    #[must_use]
+    pub fn question(mut question: Self, answers: Self) -> Self {
+        question.add(Span::Answers);
+        question.push(answers);
+        question
+    }
+
+    /// Returns whether the advice is a [question](Self::question).
     #[must_use]
     pub fn is_question(&self) -> bool {
-        self.action_count() > 1
-            && self.first_step().action_count() == 0
-            && self.requests().next().is_some()
+        self.spans().contains(&Span::Answers)
     }
 
     /// Returns how many events and commands the advice has.
@@ -392,7 +408,7 @@ impl Text {
     #[must_use]
     pub fn steps(&self) -> Vec<Self> {
         let mut steps = Vec::new();
-        for spans in self.spans().split(|span| *span == Span::NextStep) {
+        for spans in self.spans().split(Span::ends_step) {
             let mut step = Self::default();
             for span in spans {
                 step.add(*span);

@@ -19,6 +19,8 @@ pub struct Highlights {
     pub newer: Option<NewerData>,
     /// Any other data that it skips and that the operator may want.
     pub skipped: Option<String>,
+    /// Says that etcd-manager's store may have newer data than the newest recovery point.
+    pub newer_in_store: Option<String>,
     /// The new volumes that the restore takes for blank, although they may hold newer data.
     pub unverified: Vec<String>,
     /// How this region's data compares with the scheduled copies, if both are candidates.
@@ -96,6 +98,7 @@ impl Highlights {
             self.others.clone(),
             newer,
             self.skipped.clone(),
+            self.newer_in_store.clone(),
             self.other_history.clone(),
             self.not_checked.clone(),
         ];

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::advice::{Request, Text};
+use crate::advice::Text;
 use crate::copy::CopyStatus;
 use crate::point::{PointState, SetReport, Verdict};
 use crate::status::{EtcdClusterStatus, Need};
@@ -37,6 +37,9 @@ pub struct ListResult {
     /// How to start a manual restore of the most urgent etcd cluster, unless it needs a repair instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,
+    /// `true` if `suggestion` is about the copies from another region.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub suggests_copies: bool,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }
@@ -121,27 +124,7 @@ impl ListResult {
     /// them and this region's data.
     #[must_use]
     pub fn copies_suggestion(&self) -> Option<&Text> {
-        let advice = self.suggestion.as_ref()?;
-        let region = match advice.requests().next()? {
-            // That choice is suggested without any data, as is a healthy cluster's rollback.
-            Request::Restore(event)
-                if event.recovery_point.is_none() && event.snapshots.is_none() =>
-            {
-                let is_healthy = self
-                    .etcd_clusters
-                    .first()
-                    .is_some_and(|it| !it.need.is_urgent());
-                let is_rehearsal = is_healthy && self.copies.is_empty() && !advice.is_question();
-                return Some(advice).filter(|_| !is_rehearsal);
-            }
-            Request::Restore(event) => event.source_region.as_ref()?,
-            Request::Verify(event) => event.source_region.as_ref()?,
-            _ => return None,
-        };
-        let mut copies = self.copies.iter();
-        copies
-            .any(|copies| copies.source_region == *region)
-            .then_some(advice)
+        self.suggestion.as_ref().filter(|_| self.suggests_copies)
     }
 
     /// Puts the copies from `region` in the place of this region's etcd clusters, if it has any.

@@ -172,7 +172,10 @@ impl ViewContext {
     /// other answer to a question.
     fn plan_label(&self, event: &Event) -> String {
         let parts = event.parts();
-        if Event::deserialize(&self.event).is_ok_and(|shown| shown.parts().len() > parts.len()) {
+        let shown = Event::deserialize(&self.event)
+            .map(|it| it.parts())
+            .unwrap_or_default();
+        if shown.len() > parts.len() {
             return format!(
                 "Plan only {}",
                 etcd_clusters(parts.iter().map(Event::part_name))
@@ -180,6 +183,15 @@ impl ViewContext {
         }
         let time = event.recovery_point.as_ref().or(event.at.as_ref());
         let Some(time) = time.and_then(|time| time.parse().ok()) else {
+            let replaced =
+                |parts: &[Event]| parts.iter().filter(|it| it.replace == Some(true)).count();
+            let is_plan_view = self
+                .functions
+                .as_ref()
+                .is_some_and(|it| it.called == ViewFunction::Plan);
+            if is_plan_view && replaced(&parts) > replaced(&shown) {
+                return "Plan a restore that discards the volumes' data".to_owned();
+            }
             return "Plan a manual restore".to_owned();
         };
         let kind = if event.replace == Some(true) {

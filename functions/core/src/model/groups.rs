@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use etcd_backup_contract::advice::{Shell, Tool};
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::{Cluster, InstanceId, Zone};
@@ -30,6 +31,29 @@ const GROUP_KINDS: [ControlPlaneGroupKind; 2] = [ETCD_GROUP, API_SERVER_GROUP];
 #[must_use]
 pub fn group_name_patterns(cluster: &Cluster) -> [String; 2] {
     GROUP_KINDS.map(|kind| format!("*.{}.{cluster}", kind.name))
+}
+
+/// The normal size of a control-plane group.
+const RUNNING_SIZE: &str = "1";
+const STOPPED_SIZE: &str = "0";
+
+pub(crate) fn start_command(group: &str) -> Shell {
+    resize_command(group, RUNNING_SIZE)
+}
+
+pub(crate) fn stop_command(group: &str) -> Shell {
+    resize_command(group, STOPPED_SIZE)
+}
+
+fn resize_command(group: &str, size: &str) -> Shell {
+    let call = [
+        "autoscaling",
+        "update-auto-scaling-group",
+        "--auto-scaling-group-name",
+        group,
+    ];
+    let sizes = ["--min-size", size, "--desired-capacity", size];
+    Shell::new(Tool::Aws, call.into_iter().chain(sizes))
 }
 
 /// An Auto Scaling group.
@@ -143,6 +167,18 @@ impl ScalingGroup {
     #[must_use]
     pub fn is_below_capacity(&self) -> bool {
         self.count(GroupLifecycle::InService) < self.size.desired as usize
+    }
+
+    /// Returns the command that scales the group to one node. It raises a maximum of 0, because Auto
+    /// Scaling rejects a desired capacity above it (API reference, `UpdateAutoScalingGroup`).
+    pub(crate) fn start_command(&self) -> Shell {
+        let mut command = start_command(&self.name);
+        if self.max == 0 {
+            command
+                .arguments
+                .extend(["--max-size", RUNNING_SIZE].map(str::to_owned));
+        }
+        command
     }
 
     pub(crate) fn count(&self, lifecycle: GroupLifecycle) -> usize {

@@ -3,6 +3,7 @@
 pub(crate) mod catalog;
 pub mod ec2;
 pub mod event_input;
+pub(crate) mod evidence;
 #[cfg(test)]
 pub(crate) mod fixtures;
 pub mod groups;

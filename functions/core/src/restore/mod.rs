@@ -6,7 +6,6 @@
 //!
 //! - `request` validates the event.
 //! - `selection` finds the snapshots to restore.
-//! - `evidence` prepares the diagnosis of the cluster.
 //! - `situation` normalizes the request.
 //! - `advice` explains a plan or a list: the diagnosis, the manual steps, and the next event.
 //! - `plan` makes all decisions, using [`crate::model::volume_plan`].
@@ -17,7 +16,6 @@
 mod advice;
 mod apply;
 pub mod check;
-mod evidence;
 mod observed;
 mod plan;
 mod request;
@@ -28,7 +26,7 @@ mod situation;
 mod tests;
 mod undo;
 
-pub use advice::list::suggest_restore;
+pub use advice::list::{ListSuggestion, suggest_restore};
 pub use apply::availability::UnlistedVolumePolicy;
 pub use apply::progress::ApplyProgress;
 pub use apply::step_check::{ApplyPhase, StepDecision};
@@ -37,8 +35,7 @@ pub use etcd_backup_contract::restore::{
     Acceptance, Event, ListOutcome, ListResult, ListedMember, ListedPoint, ListedState,
     MemberReport, Mode, Outcome, RestoreResult, StepName, StepReport, StepState, VolumeSettings,
 };
-pub use evidence::lost_volumes;
-pub use observed::{ControlPlaneNode, RestoreObservation};
+pub use observed::{ControlPlaneNode, RestoreObservation, lost_volumes};
 pub use plan::planner::{plan, plan_parts};
 pub use plan::restore_plan::RestorePlan;
 pub use request::joint::{EventPart, JointOperation};

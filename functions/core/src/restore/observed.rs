@@ -1,18 +1,21 @@
 //! The EC2 state that a restore is planned from.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::warning::Warning;
 
 use super::request::validated::RestoreRequest;
-use crate::model::ec2::ids::Cluster;
-use crate::model::ec2::ids::{InstanceId, Zone};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, InstanceId, VolumeId, Zone};
 use crate::model::ec2::node_state::InactiveNodes;
 use crate::model::ec2::status_checks::StatusChecks;
 use crate::model::ec2::volume::Volume;
 use crate::model::groups::ScalingGroup;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::kops::zone_outage::ZoneOutage;
-use crate::model::members::HealthSignals;
+use crate::model::lineage::LineageSources;
+use crate::model::lineage::regions::CopiedPoints;
+use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 
 /// The EC2 resources and settings read before planning a restore.
@@ -53,10 +56,10 @@ pub struct RestoreObservation {
 }
 
 impl RestoreObservation {
-    /// Returns what the members' health is judged by. With `replace`, the operator stops the nodes
-    /// for the restore, so a missing node is no fault.
+    /// Returns what the members' health is judged by. With `replace`, and before any apply, the
+    /// operator stops the nodes for the restore, so a missing node is no fault.
     pub(crate) fn signals(&self, request: &RestoreRequest) -> HealthSignals<'_> {
-        let counts_nodes = !request.replace;
+        let counts_nodes = !request.replace && request.apply.is_none();
         HealthSignals {
             status_checks: self.status_checks.as_ref(),
             inactive_nodes: counts_nodes.then_some(&self.inactive_nodes),
@@ -87,4 +90,25 @@ pub struct ControlPlaneNode {
     /// Whether the instance is terminated but still listed by EC2. Such an instance matters because
     /// its Auto Scaling group still has to be scaled back up.
     pub is_terminated: bool,
+}
+
+/// Returns the lost members' last volumes, which a listing by tags would miss if they still exist.
+#[must_use]
+pub fn lost_volumes(
+    observed: &RestoreObservation,
+    etcd_cluster: &EtcdClusterId,
+) -> BTreeSet<VolumeId> {
+    let points = observed.snapshots.points(etcd_cluster);
+    let health = MembershipHealth::assess(
+        etcd_cluster,
+        HealthSignals::from_volumes(&observed.volumes),
+        points,
+    );
+    let snapshots = observed.snapshots.classified();
+    let records = &snapshots.recoveries;
+    let copies = CopiedPoints::of(etcd_cluster, &snapshots.copies);
+    let sources = LineageSources::new(&observed.volumes, records, &copies);
+    let lineage = health.member_list.lineage(points, sources);
+    let last = health.last_volumes(points, &lineage, records).into_iter();
+    last.map(|volume| volume.id).collect()
 }

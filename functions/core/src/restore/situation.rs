@@ -7,7 +7,6 @@ use etcd_backup_contract::restore::{Event, ResolvedRequest};
 use etcd_backup_contract::status::Need;
 use jiff::Timestamp;
 
-use super::evidence::ClusterEvidence;
 use super::observed::RestoreObservation;
 use super::request::validated::RestoreRequest;
 use super::selection::history::SelectedHistory;
@@ -16,6 +15,7 @@ use super::selection::selected::RestoreSelection;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::slot::Slot;
+use crate::model::evidence::ClusterEvidence;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::kops::zone_outage::ZoneOutage;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, Treatment};

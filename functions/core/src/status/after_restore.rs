@@ -9,9 +9,11 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::health_report::HealthReport;
+use super::restart::Restart;
 use crate::model::ec2::ids::MemberRef;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
+use crate::model::kops::spec::{increased_size, update_volume_size_step};
 use crate::model::kops::terraform::import_advice;
 use crate::model::members::MembershipHealth;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
@@ -101,6 +103,15 @@ pub(super) fn closing_steps(
         steps.extend(id.is_main().then(|| remove_leases_step(etcdctl)));
         steps.push(restart_external_clients_step(etcdctl));
     }
+    for MembershipHealth {
+        etcd_cluster,
+        signals,
+        ..
+    } in all
+    {
+        let size = increased_size(etcd_cluster, signals.volumes, backups);
+        steps.extend(size.map(|size| update_volume_size_step(etcd_cluster, size)));
+    }
     steps.push(import_step(diagnosis, siblings, now));
     steps.push(resume_kops_step(&id.cluster, &[].into()));
     steps
@@ -179,9 +190,10 @@ pub(super) fn partial_undo_step(
 pub(super) fn introduce_steps(
     report: &mut HealthReport,
     diagnosis: &EtcdClusterDiagnosis<'_>,
+    restart: &Restart,
     now: Timestamp,
 ) {
-    let before_start = steps_before_start(report, diagnosis);
+    let before_start = steps_before_start(report, diagnosis, restart);
     report.steps.splice(0..0, before_start);
 
     let undone = recently_undone(diagnosis.health, now);
@@ -203,19 +215,26 @@ pub(super) fn introduce_steps(
 }
 
 /// Returns the steps that come before any node starts on the restored or the old volumes.
-fn steps_before_start(report: &HealthReport, diagnosis: &EtcdClusterDiagnosis<'_>) -> Vec<Step> {
+fn steps_before_start(
+    report: &HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    restart: &Restart,
+) -> Vec<Step> {
     let health = diagnosis.health;
     if health.detached().is_empty() && !diagnosis.nodes.has_detached_restored_volume() {
         return Vec::new();
     }
-    let store_check = check_store_step(&health.etcd_cluster.cluster, health.layout);
-    if report.need.is_urgent() {
-        // The repair has the commands, and for restored volumes also the check.
-        let lacks_check = !diagnosis.nodes.has_detached_restored_volume();
-        return Vec::from_iter(store_check.filter(|_| lacks_check));
+    if !report.need.is_urgent() {
+        return restart.steps.clone();
     }
-    let start = Step::new("Start any control-plane node that is still stopped");
-    store_check.into_iter().chain([start]).collect()
+    // The repair has the commands. It lacks the check only for old volumes that need more than nodes.
+    if restart.is_sufficient || diagnosis.nodes.has_detached_restored_volume() {
+        return Vec::new();
+    }
+    Vec::from_iter(check_store_step(
+        &health.etcd_cluster.cluster,
+        health.layout,
+    ))
 }
 
 /// Terraform must know the new volumes of all etcd clusters before it runs again.

@@ -14,6 +14,7 @@ use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::need::Symptoms;
 use super::next_steps::{StageObstacles, next_steps};
+use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
@@ -21,6 +22,7 @@ use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::tags::Tags;
+use crate::model::evidence::ClusterEvidence;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::member::MemberState;
@@ -130,53 +132,76 @@ impl<'a> HealthAssessor<'a> {
         let mut standby =
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
         standby.retain(|standby| standby.is_failing_over || standby.local.exists());
-        let backups = &self.listing.snapshots.trusted;
         let mut reports = Vec::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
             let mut report = self.health(state, diagnosis);
-            let offer = RestoreOffer::new(diagnosis, &all, self.listing.is_recover_off);
             let mut on_nodes = all.clone();
             on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
-            let mut siblings = on_nodes.clone();
-            siblings.retain(|(other, _)| other.etcd_cluster != state.etcd_cluster);
-            let obstacles =
-                StageObstacles::find(&on_nodes, state, &self.restores, backups, self.now);
-            report.steps = next_steps(&report, diagnosis.wait.as_ref(), &offer, &obstacles);
-            let wiped = siblings
-                .iter()
-                .find(|(other, _)| other.lineage().has_fresh_wipe());
-            let siblings: Vec<_> = siblings.iter().map(|(_, diagnosis)| *diagnosis).collect();
-            let closing = closing_steps(&report, state, diagnosis, &siblings, backups, self.now);
-            report.has_closing_steps = !closing.is_empty();
-            let index = match report.need {
-                // The first step says what to do, and the others run kops.
-                Need::Rejoin => report.steps.len().min(1),
-                need if need.is_urgent() => report.steps.len(),
-                // A backup can wait, and is of no use while the nodes are stopped.
-                _ => 0,
-            };
-            report.steps.splice(index..index, closing);
-            let is_held =
-                report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
-            if report.has_closing_steps && !is_held {
-                introduce_steps(&mut report, diagnosis, self.now);
-            }
-            if let Some((wiped, _)) = wiped {
-                hold_nodes(&mut report, diagnosis, &wiped.etcd_cluster);
-            }
-            if let Some(step) = self.left_out_step(&on_nodes) {
-                report.steps.insert(0, step);
-            }
-            let mut healths = on_nodes.iter().map(|(_, diagnosis)| diagnosis.health);
-            if let Some(step) = healths.find_map(|it| partial_undo_step(it, self.listing, self.now))
-                && report.has_closing_steps
-            {
-                report.steps.insert(0, step);
-            }
+            self.add_steps(&mut report, state, diagnosis, &on_nodes);
             add_failover(&mut report, &standby);
             reports.push(report);
         }
         reports
+    }
+
+    /// `on_nodes` has all etcd clusters of the cluster, including this one.
+    fn add_steps(
+        &self,
+        report: &mut HealthReport,
+        state: &EtcdClusterState<'_>,
+        diagnosis: &EtcdClusterDiagnosis<'_>,
+        on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
+    ) {
+        let (snapshots, now) = (&self.listing.snapshots, self.now);
+        let backups = &snapshots.trusted;
+        let healths: Vec<_> = on_nodes.iter().map(|(_, it)| it.health).collect();
+        let others = on_nodes
+            .iter()
+            .filter(|(other, _)| other.etcd_cluster != state.etcd_cluster);
+        let siblings: Vec<_> = others.clone().map(|(_, diagnosis)| *diagnosis).collect();
+
+        let closing = closing_steps(report, state, diagnosis, &siblings, backups, now);
+        report.has_closing_steps = !closing.is_empty();
+        let is_held = report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
+        let repeats_restore = report.has_closing_steps && !is_held;
+        let restart = Restart::new(diagnosis.health, &healths, snapshots, now);
+        if repeats_restore && report.need.is_urgent() && restart.is_sufficient {
+            report.repair = vec![restart.as_repair()];
+        }
+
+        let offer = || {
+            let evidence =
+                ClusterEvidence::collect(self.signals, snapshots, &state.etcd_cluster, now);
+            RestoreOffer::new(&evidence, now)
+        };
+        let obstacles =
+            StageObstacles::find(on_nodes, state, &self.restores, &restart, backups, now);
+        report.steps = next_steps(report, diagnosis.wait.as_ref(), &offer, &obstacles);
+        let index = match report.need {
+            // The first step says what to do, and the others run kops.
+            Need::Rejoin => report.steps.len().min(1),
+            need if need.is_urgent() => report.steps.len(),
+            // A backup can wait, and is of no use while the nodes are stopped.
+            _ => 0,
+        };
+        report.steps.splice(index..index, closing);
+        if repeats_restore {
+            introduce_steps(report, diagnosis, &restart, now);
+        }
+        let mut others = others.map(|(other, _)| other);
+        if let Some(wiped) = others.find(|other| other.lineage().has_fresh_wipe()) {
+            hold_nodes(report, diagnosis, &wiped.etcd_cluster);
+        }
+        if let Some(step) = self.left_out_step(on_nodes) {
+            report.steps.insert(0, step);
+        }
+        if let Some(step) = healths
+            .iter()
+            .find_map(|it| partial_undo_step(it, self.listing, now))
+            && report.has_closing_steps
+        {
+            report.steps.insert(0, step);
+        }
     }
 
     /// Every etcd cluster gets this step, because the steps of each may start the nodes.

@@ -9,6 +9,7 @@ mod alarm;
 mod health;
 mod health_report;
 mod need;
+mod restart;
 mod restore_offer;
 mod restores;
 

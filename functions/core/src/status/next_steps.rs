@@ -7,12 +7,11 @@ use etcd_backup_contract::{backup, humanize, printable, text};
 use jiff::Timestamp;
 
 use super::health_report::HealthReport;
+use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::RestoreIndex;
-use crate::model::ec2::ids::Zone;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::members::MembershipHealth;
 use crate::model::members::confirm_fix_step;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::point::advice::{
@@ -20,9 +19,7 @@ use crate::model::point::advice::{
 };
 use crate::model::restores::checks::{StartedMembers, check_members};
 use crate::model::restores::closing_steps::recently_restored;
-use crate::model::restores::node_steps::{START_TOGETHER_TEXT, start_nodes_step};
 use crate::model::snapshot::ManagedSnapshot;
-use crate::model::store::before_start::check_store_step;
 
 /// What stands in the way of a restore's second stage.
 pub(super) struct StageObstacles<'a> {
@@ -32,9 +29,7 @@ pub(super) struct StageObstacles<'a> {
     start_over: Option<Step>,
     /// The members that must be healthy first.
     first_stages: Vec<StartedMembers>,
-    store_check: Option<Step>,
-    /// The step that starts the nodes, if their groups are known to be at 0.
-    start: Option<Step>,
+    restart: &'a Restart,
 }
 
 impl<'a> StageObstacles<'a> {
@@ -43,6 +38,7 @@ impl<'a> StageObstacles<'a> {
         on_nodes: &[(&'a EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
         own: &EtcdClusterState<'_>,
         restores: &RestoreIndex<'_>,
+        restart: &'a Restart,
         backups: &[ManagedSnapshot],
         now: Timestamp,
     ) -> Self {
@@ -67,43 +63,19 @@ impl<'a> StageObstacles<'a> {
         let replaced = states.filter(|state| state.lineage().unaccepted_replacement().is_some());
         Self {
             first_stages: first_stages.filter(|it| !it.members.is_empty()).collect(),
-            store_check: check_store_step(&own.etcd_cluster.cluster, own.health.layout),
-            start: start_stopped_groups(&own.health),
+            restart,
             unready: unready.map(|(state, _)| &state.etcd_cluster),
             start_over: restores.start_over_step(own, replaced.map(|state| &state.etcd_cluster)),
         }
     }
 }
 
-fn start_stopped_groups(health: &MembershipHealth<'_>) -> Option<Step> {
-    let mut stopped: Vec<_> = health.signals.groups?.iter().collect();
-    stopped.retain(|group| {
-        group.is_control_plane(&health.etcd_cluster.cluster)
-            && group.runs_etcd()
-            && group.size.desired == 0
-            // A restore that leaves out a zone must not start its node.
-            && group.zones.iter().any(|zone| has_restored_volume(health, zone))
-    });
-    let instruction = text!["Start the control-plane nodes {START_TOGETHER_TEXT}"];
-    let names = stopped.iter().map(|group| group.name.as_str());
-    (!stopped.is_empty()).then(|| start_nodes_step(instruction, names, &[]))
-}
-
-fn has_restored_volume(health: &MembershipHealth<'_>, zone: &Zone) -> bool {
-    let current = health.member_list.volumes.iter().map(|(_, volume)| *volume);
-    let waiting = health.signals.volumes.iter().filter(|volume| {
-        volume
-            .target_member()
-            .is_some_and(|(member, _)| member.etcd_cluster == health.etcd_cluster)
-    });
-    current.chain(waiting).any(|volume| volume.zone == *zone)
-}
-
 /// Returns the operator's next steps. `wait` is the advice to deal with another etcd cluster first.
+/// `offer` traces all saved data, so it is called only where a restore is offered.
 pub(super) fn next_steps(
     health: &HealthReport,
     wait: Option<&Text>,
-    offer: &RestoreOffer,
+    offer: &impl Fn() -> RestoreOffer,
     obstacles: &StageObstacles<'_>,
 ) -> Vec<Step> {
     // The other etcd clusters wait for the restore of a wiped one.
@@ -117,7 +89,7 @@ pub(super) fn next_steps(
     };
     // A repair's steps say that the data is intact, and advise against a restore.
     if health.has_fresh_wipe {
-        let decide = offer.plan_step(
+        let decide = offer().plan_step(
             "etcd's data was replaced, and no repair brings it back. Unless that was intended, \
              start no node, and restore the last recovery point before the change",
         );
@@ -130,14 +102,14 @@ pub(super) fn next_steps(
         "etcd's data was replaced more than a day ago. The other steps keep the new data. Skip \
          them if you want the earlier data",
     );
-    let details = text!["Details: ", warning, ". ", offer.plan_advice()];
+    let details = text!["Details: ", warning, ". ", offer().plan_advice()];
     steps.insert(0, decide.with_details(details));
     steps
 }
 
 fn steps_for_need(
     health: &HealthReport,
-    offer: &RestoreOffer,
+    offer: &impl Fn() -> RestoreOffer,
     obstacles: &StageObstacles<'_>,
 ) -> Vec<Step> {
     let with_details = |summary: &str| {
@@ -146,7 +118,7 @@ fn steps_for_need(
     };
     match health.need {
         Need::FinishRestore => finish_restores(health, obstacles),
-        Need::Restore => vec![offer.step(health)],
+        Need::Restore => vec![offer().step(health)],
         Need::Rejoin => replace_lost_members(health),
         Need::Start
         | Need::Attach
@@ -176,7 +148,7 @@ fn steps_for_need(
         },
         Need::Migrate => with_details("Migrate the recovery points from version 0.1"),
         Need::Compare => {
-            let step = offer
+            let step = offer()
                 .plan_step("Unless the replacement was intended, restore the data from before it");
             vec![step.with_details(text![
                 "Details: ",
@@ -212,16 +184,12 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
         if let Some(other) = obstacles.unready {
             before.push(text!["Do not start any node until {other} is restored"]);
         }
-        before.extend(obstacles.store_check.iter().map(Step::full_text));
-        before.push(match &obstacles.start {
-            Some(step) => step.full_text(),
-            None => "Start any node that is stopped".into(),
-        });
+        before.extend(obstacles.restart.steps.iter().map(Step::full_text));
         before.push(check_members(health.etcdctl, &obstacles.first_stages));
         let advice = restore.next.clone().advice(restore.waiting.keys(), before);
         let details = text!["Restore {id} is not finished: ", advice];
         let may_start = obstacles.unready.is_none() && restore.next.second_stage.is_some();
-        let what = if may_start && obstacles.start.is_some() {
+        let what = if may_start && obstacles.restart.is_stopped {
             "The nodes are stopped. Follow the steps to start the nodes and finish the restore, or undo it"
         } else {
             "Finish the restore, or undo it"

@@ -1,16 +1,17 @@
 //! The step for an etcd cluster that has lost quorum. It offers first what works as deployed.
 
 use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
-use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::status::{FindingKind, Need};
+use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::{humanize, text};
+use jiff::Timestamp;
 
 use super::health_report::HealthReport;
+use crate::model::catalog::DataRequest;
 use crate::model::ec2::commands;
-use crate::model::inventory::state::EtcdClusterState;
-use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Treatment};
-use crate::model::members::unverified_volumes_advice;
+use crate::model::evidence::ClusterEvidence;
+use crate::model::members::diagnosis::Treatment;
+use crate::model::members::{MembershipHealth, unverified_volumes_advice};
 use crate::model::point::advice::manual_restore_advice;
 
 const PAUSE_KOPS: &str = "Do not run `kops update` or `kops reconcile`: they create blank volumes";
@@ -23,38 +24,32 @@ pub(super) struct RestoreOffer {
 }
 
 impl RestoreOffer {
-    pub(super) fn new(
-        own: &EtcdClusterDiagnosis<'_>,
-        all: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
-        is_recover_off: bool,
-    ) -> Self {
-        let id = &own.health.etcd_cluster;
-        let lost_too = all.iter().filter(|(state, other)| {
-            (other.need == Some(Need::Restore) || state.lineage().has_fresh_wipe())
-                && state.etcd_cluster.cluster == id.cluster
-                && state.etcd_cluster != *id
+    pub(super) fn new(evidence: &ClusterEvidence<'_>, now: Timestamp) -> Self {
+        let own = &evidence.own;
+        let lost_too = evidence.others.iter().filter(|it| it.joins_restore(None));
+        let restorable = lost_too.clone().filter(|other| {
+            let best = other.catalog.recommend(&DataRequest::default());
+            best.is_some_and(|best| best.entry.point.is_some())
         });
-        let restorable = lost_too
-            .clone()
-            .filter(|(state, _)| state.newest_complete().is_some());
-        let mut parts: Vec<_> = restorable.map(|(_, other)| *other).chain([own]).collect();
+        let mut parts: Vec<_> = restorable.chain([own]).collect();
         parts.sort_by_key(|part| part.health.etcd_cluster.main_first());
         let plans = parts.iter().map(|part| {
+            let health = &part.health;
             // Whether another etcd cluster's unverified volumes may be replaced is for the plan to say.
-            let may_replace = (part.health.etcd_cluster == *id
-                || part.finding() != Some(FindingKind::UnreadVolumes))
-                && !has_question(part, all);
-            let has_volumes = !part.health.member_list.volumes.is_empty();
+            let may_replace = (health.etcd_cluster == own.health.etcd_cluster
+                || health.finding_kind() != Some(FindingKind::UnreadVolumes))
+                && !part.has_open_question(now);
+            let has_volumes = !health.member_list.volumes.is_empty();
             Event {
                 replace: (has_volumes && may_replace).then_some(true),
-                ..part.health.etcd_cluster.event(Mode::Plan)
+                ..health.etcd_cluster.event(Mode::Plan)
             }
         });
-        let mut lost = lost_too.map(|(_, other)| *other).chain([own]);
+        let mut lost = lost_too.chain([own]);
         Self {
             plan: Event::join(plans).unwrap_or_default(),
-            is_recover_off,
-            may_recovery_keep_more: lost.any(may_recovery_keep_more),
+            is_recover_off: own.health.signals.is_recover_off,
+            may_recovery_keep_more: lost.any(|it| may_recovery_keep_more(&it.health)),
         }
     }
 
@@ -106,23 +101,8 @@ impl RestoreOffer {
 }
 
 /// A recovery reads the remaining volumes, and keeps the writes on them.
-fn may_recovery_keep_more(diagnosis: &EtcdClusterDiagnosis<'_>) -> bool {
-    diagnosis.treatment == Some(Treatment::Rebuild)
-        || diagnosis.finding() == Some(FindingKind::UnreadVolumes)
-        || !diagnosis.health.may_have_joined().is_empty()
-}
-
-/// Returns whether a plan may ask the operator something, which `replace` must not precede.
-fn has_question(
-    own: &EtcdClusterDiagnosis<'_>,
-    all: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
-) -> bool {
-    let mut states = all.iter().map(|(state, _)| state);
-    let state = states.find(|state| state.etcd_cluster == own.health.etcd_cluster);
-    own.health.has_data_to_keep()
-        || state.is_some_and(|state| {
-            let newest = state.points.first();
-            state.lineage().branch(None).rival().is_some()
-                || newest.is_some_and(|point| point.state() == PointState::Pending)
-        })
+fn may_recovery_keep_more(health: &MembershipHealth<'_>) -> bool {
+    health.treatment() == Some(Treatment::Rebuild)
+        || health.finding_kind() == Some(FindingKind::UnreadVolumes)
+        || !health.may_have_joined().is_empty()
 }

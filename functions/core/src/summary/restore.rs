@@ -170,6 +170,7 @@ fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
     if !result.advises_against(part) && !result.suggestion.iter().any(Text::is_question) {
         sentences.extend(result.describe_newer_data(part));
         sentences.extend(part.highlights.skipped.clone());
+        sentences.extend(part.highlights.newer_in_store.clone());
     }
     let kept_by_event = losses(result, part).filter(|it| !is_about_volume(it) && !offers_undo(it));
     let kept_by_event = merge_messages(kept_by_event.map(Text::first_step), |loss| loss);

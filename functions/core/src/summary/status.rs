@@ -1,7 +1,8 @@
 //! Summarizes etcd cluster status and recovery point listings.
 
-use etcd_backup_contract::advice::Step;
+use etcd_backup_contract::advice::{Step, Text};
 use etcd_backup_contract::copy;
+use etcd_backup_contract::diagnosis::{group_by_diagnosis, shared_headline};
 use etcd_backup_contract::humanize::{count, etcd_clusters, format_utc};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::printable;
@@ -31,9 +32,9 @@ pub fn summarize(status: &Status) -> Summary {
 pub(super) fn summarize_list(list: &ListResult) -> Summary {
     if let Some(advice) = list.copies_suggestion() {
         // The status of this region's volumes is only background to a restore from copies.
-        let local = list.etcd_clusters.first();
-        let local = local.filter(|status| status.need.requires_action());
-        let sentences = local.map(EtcdClusterStatus::headline).into_iter();
+        let local = group_by_diagnosis(&list.etcd_clusters).into_iter().next();
+        let local = local.filter(|group| group[0].need.requires_action());
+        let sentences = local.map(|group| shared_headline(&group)).into_iter();
         let sentences: Vec<String> = sentences.chain(copy::headline(&list.copies)).collect();
         let summary = Summary::new(sentences.join(" ")).with_left_behind(&list.etcd_clusters);
         return with_suggestion(summary, advice);
@@ -114,7 +115,9 @@ fn with_restore_advice(
             && point.state == PointState::Pending
             && newest.is_none_or(|newest| point.recovery_point >= newest)
     });
-    if let Some(pending) = pending {
+    // A question says itself what is at stake.
+    let is_asking = list.suggestion.iter().any(Text::is_question);
+    if let Some(pending) = pending.filter(|_| !is_asking) {
         let time = format_utc(pending.recovery_point);
         summary = summary.with_sentence(&format!("EBS is still copying recovery point {time}."));
     }

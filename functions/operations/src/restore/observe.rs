@@ -6,6 +6,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::Cluster;
 use etcd_backup_core::model::ec2::ids::{EtcdClusterId, SnapshotId, Zone};
 use etcd_backup_core::model::ec2::scope::Scope;
+use etcd_backup_core::model::groups::ScalingGroup;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
 use etcd_backup_core::model::settings::RestoreSettings;
 use etcd_backup_core::model::snapshot::Snapshot;
@@ -79,15 +80,31 @@ pub(crate) async fn add_node_health(
     first
         .warnings
         .extend(groups.as_ref().err().map(groups_warning));
-    for observed in parts {
+    for observed in parts.iter_mut() {
         observed.groups = groups.as_ref().ok().cloned();
         observed.status_checks = Some(checks.clone());
         observed.inactive_nodes.clone_from(&inactive);
-        // A single member is offered another zone.
-        if observed.has_zone_outage(cluster) {
-            observed.zones = available_zones(ec2).await;
+    }
+    // A single member is offered another zone.
+    if parts.iter().any(|part| part.has_zone_outage(cluster)) {
+        let zones = available_zones(ec2).await;
+        for observed in parts {
+            observed.zones.clone_from(&zones);
         }
     }
+}
+
+/// Lists the groups for the step that starts the nodes after a first stage. Without them, that step
+/// names the groups of the last nodes.
+pub(crate) async fn groups_to_start(
+    auto_scaling: &AutoScalingClient,
+    request: &RestoreRequest,
+) -> Option<Vec<ScalingGroup>> {
+    let is_first_stage = request.apply.as_ref().is_some_and(|apply| apply.stage == 1);
+    if !is_first_stage || !request.cut_over {
+        return None;
+    }
+    Box::pin(list_groups(auto_scaling)).await.ok()
 }
 
 fn groups_warning(error: &AwsError) -> Warning {

@@ -143,7 +143,7 @@ impl RestoreRunner<'_> {
             })
             .flatten();
         let max_skew = config.settings.max_skew;
-        let listed = list_points(
+        let mut listed = list_points(
             observed,
             ListOptions {
                 scope,
@@ -153,11 +153,11 @@ impl RestoreRunner<'_> {
             now,
         );
         request.check_source_region(&listed, region.as_deref())?;
-        Ok(ListResult {
-            etcd_clusters,
-            suggestion,
-            ..listed
-        })
+        listed.etcd_clusters = etcd_clusters;
+        if let Some(suggestion) = suggestion {
+            suggestion.add_to(&mut listed);
+        }
+        Ok(listed)
     }
 
     /// Builds and reports a plan, without changing anything.
@@ -204,10 +204,14 @@ impl RestoreRunner<'_> {
         let settings = &self.restore.config.settings;
         let requests = || parts.iter().map(|part| &part.request);
         let observe = |request| Box::pin(observe::for_restore(ec2, request, settings));
-        let mut observed = self
-            .with_deadline(try_join_all(requests().map(observe)))
-            .await?;
+        let auto_scaling = &self.restore.auto_scaling;
+        let groups = async { Ok(observe::groups_to_start(auto_scaling, &parts[0].request).await) };
+        let (mut observed, groups) = tokio::try_join!(
+            self.with_deadline(try_join_all(requests().map(observe))),
+            groups
+        )?;
         for part in &mut observed {
+            part.groups.clone_from(&groups);
             part.is_recover_off = self.restore.config.is_recover_off;
         }
         if let Some((request, first)) = requests().zip(&observed).next()
@@ -215,7 +219,6 @@ impl RestoreRunner<'_> {
             && request.cut_over
             && let Ok(id) = restore::target_etcd_cluster(request, first, settings)
         {
-            let auto_scaling = &self.restore.auto_scaling;
             Box::pin(observe::add_node_health(
                 &mut observed,
                 ec2,

@@ -48,7 +48,8 @@ pub(super) fn layout(text: &Text, suggester: &Suggester<'_>, number: &str) -> Ve
             | Span::Link(_)
             | Span::Subjects { .. }
             | Span::Precondition(_)
-            | Span::NextStep => RenderedPart::Text(span.as_str().to_owned()),
+            | Span::NextStep
+            | Span::Answers => RenderedPart::Text(span.as_str().to_owned()),
             Span::Age(age) => RenderedPart::Text(age.replace(' ', NBSP)),
             Span::Part { part, .. } => suggester.render_part(part),
         });

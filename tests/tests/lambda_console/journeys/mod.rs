@@ -3,8 +3,10 @@
 
 mod closed_tab;
 mod dashboard;
+mod disasters;
 mod journey;
 mod left_out;
 mod masks;
+mod out_of_order;
 mod second_looks;
 mod test_tab;

@@ -10,7 +10,7 @@ use crate::etcds::CLUSTER;
 use crate::lambda_console::single_node::events_with;
 use crate::recover::ALL_MEMBERS;
 
-const BOTH: [&str; 2] = ["main", "events"];
+pub(super) const BOTH: [&str; 2] = ["main", "events"];
 
 /// Starts kops' default layout for high availability: three nodes, each with a member of both etcd
 /// clusters.

@@ -7,6 +7,7 @@ mod copies;
 mod entry;
 pub(crate) mod failover;
 mod points;
+pub(crate) mod question;
 mod recommend;
 #[cfg(test)]
 mod tests;

@@ -45,7 +45,7 @@ pub(crate) fn minute_question<'a, Answer: Into<Text>>(
         question.push(text![", or the point ", format_utc(earlier)]);
         options.push(option(earlier, minute.start()));
     }
-    Some(Text::from_steps([question, Text::join(options, ". ")]))
+    Some(Text::question(question, Text::join(options, ". ")))
 }
 
 impl DataEntry {

@@ -1,18 +1,17 @@
-//! Collects the evidence for the diagnosis from what a restore has observed.
+//! Combines each etcd cluster's health with its saved data, and judges which need a restore.
+
+pub(crate) mod at_stake;
 
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::observed::RestoreObservation;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataRequest, LiveData};
-use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::missing::{ClusterRemains, is_recent};
 use crate::model::kops::discovery::volume_etcd_cluster;
-use crate::model::lineage::LineageSources;
-use crate::model::lineage::regions::CopiedPoints;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, Lifecycle, diagnose};
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::point::grouping::group_points;
@@ -118,6 +117,13 @@ impl EtcdClusterEvidence<'_> {
                 || copies.is_some_and(|copies| !copies.is_restored))
     }
 
+    /// Returns whether the restore of another etcd cluster on the same nodes should cover this one.
+    /// Only the operator may roll back a rival that still runs.
+    pub(crate) fn joins_restore(&self, copies: Option<&CopiedHistory>) -> bool {
+        let keeps_rival = self.runs_rival() && copies.is_none();
+        self.needs_restore(copies) && !keeps_rival
+    }
+
     /// Returns whether a new etcd that ran for more than a day still has quorum.
     pub(crate) fn runs_rival(&self) -> bool {
         self.catalog.lineage.has_intact_rival() && !self.health.needs_recovery()
@@ -162,25 +168,4 @@ impl EtcdClusterEvidence<'_> {
             _ => false,
         }
     }
-}
-
-/// Returns the lost members' last volumes, which a listing by tags would miss if they still exist.
-#[must_use]
-pub fn lost_volumes(
-    observed: &RestoreObservation,
-    etcd_cluster: &EtcdClusterId,
-) -> BTreeSet<VolumeId> {
-    let points = observed.snapshots.points(etcd_cluster);
-    let health = MembershipHealth::assess(
-        etcd_cluster,
-        HealthSignals::from_volumes(&observed.volumes),
-        points,
-    );
-    let snapshots = observed.snapshots.classified();
-    let records = &snapshots.recoveries;
-    let copies = CopiedPoints::of(etcd_cluster, &snapshots.copies);
-    let sources = LineageSources::new(&observed.volumes, records, &copies);
-    let lineage = health.member_list.lineage(points, sources);
-    let last = health.last_volumes(points, &lineage, records).into_iter();
-    last.map(|volume| volume.id).collect()
 }

@@ -104,6 +104,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         etcd_clusters: Vec::new(),
         copies,
         suggestion: None,
+        suggests_copies: false,
         warnings,
     }
 }

@@ -1,55 +1,49 @@
-//! The commands that stop and start the control-plane nodes around a restore or an undo.
+//! The step that starts the control-plane nodes after a restore or an undo. Their responses have it,
+//! and so does the status.
 
-use etcd_backup_contract::advice::{Shell, Step, Text, Tool};
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Shell, Step, Text};
 use etcd_backup_contract::text;
 
-use crate::model::ec2::ids::InstanceId;
+use crate::model::ec2::ids::{Cluster, Zone};
+use crate::model::groups::ScalingGroup;
 
-/// The normal size of a control-plane Auto Scaling group. kops has allowed no other size since 1.26
-/// (`pkg/apis/kops/validation/instancegroup.go`).
-const RUNNING_SIZE: u32 = 1;
-const STOPPED_SIZE: u32 = 0;
+/// Returns the groups that are at 0, and whose nodes would attach a volume in these zones.
+pub(crate) fn stopped_groups<'g>(
+    groups: &'g [ScalingGroup],
+    cluster: &Cluster,
+    zones: &BTreeSet<&Zone>,
+) -> Vec<&'g ScalingGroup> {
+    let stopped = groups.iter().filter(|group| {
+        group.is_control_plane(cluster)
+            && group.runs_etcd()
+            && group.size.desired == 0
+            && group.zones.iter().any(|zone| zones.contains(zone))
+    });
+    stopped.collect()
+}
 
-pub(crate) const START_TOGETHER_TEXT: &str =
-    "together. If one has run since you stopped it, stop it again first";
-
-/// Builds a step from an instruction, and the commands that start these groups and instances.
-pub(crate) fn start_nodes_step<'g>(
-    mut instruction: Text,
-    groups: impl Iterator<Item = &'g str>,
-    ungrouped: &[&InstanceId],
+/// `instruction` names the nodes. `other_commands` start those whose groups have not been read.
+pub(crate) fn start_nodes_step(
+    instruction: &str,
+    groups: &[&ScalingGroup],
+    other_commands: Vec<Shell>,
 ) -> Step {
-    let mut commands: Vec<Shell> = groups
-        .map(|group| resize_command(group, RUNNING_SIZE))
-        .collect();
-    if !ungrouped.is_empty() {
-        let call = ["ec2", "start-instances", "--instance-ids"];
-        let instances = ungrouped.iter().map(|instance| instance.as_str());
-        commands.push(Shell::new(Tool::Aws, call.into_iter().chain(instances)));
-    }
+    let mut what = text![
+        "{instruction}. First stop any that was already running when the volumes changed: it \
+         would not switch to them"
+    ];
+    let commands = groups.iter().map(|group| group.start_command());
+    let commands: Vec<Shell> = commands.chain(other_commands).collect();
     if !commands.is_empty() {
-        instruction.push(text![
+        what.push(text![
             ". Set each group back to its previous size, usually 1: ",
             Text::join(commands, ", ")
         ]);
     }
-    Step::new(instruction).with_details(
-        "Replace any node that kept running with its old volume: it does not look for another",
-    )
-}
-
-pub(crate) fn stop_command(group: &str) -> Shell {
-    resize_command(group, STOPPED_SIZE)
-}
-
-fn resize_command(group: &str, size: u32) -> Shell {
-    let size = &size.to_string();
-    let call = [
-        "autoscaling",
-        "update-auto-scaling-group",
-        "--auto-scaling-group-name",
-        group,
-    ];
-    let sizes = ["--min-size", size, "--desired-capacity", size];
-    Shell::new(Tool::Aws, call.into_iter().chain(sizes))
+    let is_zero_in_spec = groups.iter().any(|group| group.max == 0);
+    Step::new(what.and(is_zero_in_spec.then_some(
+        "If the cluster spec has these groups at 0, put their sizes back before kops runs again",
+    )))
 }

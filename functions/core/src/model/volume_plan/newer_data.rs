@@ -14,11 +14,6 @@ use crate::model::point::time_limit::is_within_time_limit;
 use crate::model::raft::etcdctl::EtcdctlVersion;
 
 impl<'a> MembershipHealth<'a> {
-    /// Returns whether a restore would discard a survivor's or a duplicate volume's data.
-    pub(crate) fn has_data_to_keep(&self) -> bool {
-        self.can_rebuild() || self.duplicates_with_data().next().is_some()
-    }
-
     /// Returns whether `recover` could rebuild etcd from survivors. It cannot with etcd 2.
     pub(crate) fn can_rebuild(&self) -> bool {
         self.treatment() == Some(Treatment::Rebuild) && self.etcdctl != EtcdctlVersion::V2

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::advice::{Shell, Text, Tool, join};
 use etcd_backup_contract::humanize::age_text;
 use etcd_backup_contract::warning::{Warning, WarningType};
-use etcd_backup_contract::{printable, text};
+use etcd_backup_contract::{links, printable, text};
 use jiff::Timestamp;
 
 use super::control_plane::{ControlPlaneView, resize};
@@ -88,7 +88,9 @@ impl ControlPlaneView<'_> {
         let zones = join(members_by_zone.into_keys());
         Some(text![
             "the kops Auto Scaling groups do not launch a control-plane node for every member in \
-             {zones}. The groups are gone or in other zones, or Spotinst manages the nodes"
+             {zones}. The groups are gone (",
+            links::DELETED_CLUSTER,
+            ") or in other zones, or Spotinst manages the nodes"
         ])
     }
 

@@ -3,22 +3,23 @@
 
 use std::collections::BTreeMap;
 
-use etcd_backup_contract::advice::{Precondition, Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::field;
-use etcd_backup_contract::humanize::format_list;
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::Warning;
+use jiff::Timestamp;
 
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
+use crate::model::catalog::question::{accept_advice, data_question};
 use crate::model::catalog::{Answer, AnswerKind};
 use crate::model::ec2::commands;
+use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::replacement::DataReplacement;
-use crate::model::point::advice::{accept_data, verify_to_compare};
+use crate::model::point::advice::verify_to_compare;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::snapshot::ManagedSnapshot;
@@ -124,61 +125,47 @@ fn find_replacement(
 
 /// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
 fn question(group: &[ReplacedData<'_>], proposer: &Proposer<'_>) -> Option<Refusal> {
-    let before = group.iter().map(|it| it.replacement.before).max()?;
-    let after = group.iter().map(|it| it.replacement.after).min()?;
-    let newest = group.iter().map(|it| it.newest).max()?;
     let cluster = &group.first()?.points.etcd_cluster.cluster;
-    let names: Vec<&str> = group.iter().map(|it| it.points.name().as_str()).collect();
-    let roll_back_to = |slot: Slot| Recover {
-        etcd_cluster: Some(names.join(",")),
-        at: Some(slot.time()),
+    let names: Vec<&EtcdCluster> = group.iter().map(|it| it.points.name()).collect();
+    let listed: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
+    let roll_back = |answer: &Answer| Recover {
+        etcd_cluster: Some(listed.join(",")),
+        at: Some(answer.time),
         replace: true,
         kms_key: proposer.request.kms_key.clone(),
         ..commands::recover(cluster)
     };
-    let mut earlier_answers = Text::default();
-    for (slot, kind) in answers_between(group).into_iter().rev() {
-        let data = if kind == AnswerKind::LeftBehind {
-            "the writes that an undo left behind, which end at"
-        } else {
-            "an earlier new etcd, which ran until"
-        };
-        earlier_answers.push(text![". For {data} {slot}, ", roll_back_to(slot)]);
-    }
-    let message = text![
-        "the data of ",
-        format_list(&names),
-        " was replaced between {before} and {after}. ",
-        Precondition::DataReplacedOnPurpose,
-        ", accept the new data, and a recovery will keep it. ",
-        Text::join(group.iter().map(accept_data_advice), ". "),
-        ". ",
-        Precondition::DataReplacedByMistake,
-        ", ",
-        field!(recover.at),
-        " must specify which data you want. ",
-        "For the newest point, which has the new data, ",
-        roll_back_to(newest),
-        earlier_answers,
-        ". For the last point before the change, ",
-        roll_back_to(before),
-    ];
+    let acceptances = group.iter().map(accept_data_advice).collect();
+    let message = data_question(&names, &answers(group)?, roll_back, acceptances);
     let copies = group.first()?.points.copies_warning(None, proposer.now);
     Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(copies.map(|it| it.message)))
 }
 
-/// Returns the answers other than the newest point and the last one before the change.
-fn answers_between(group: &[ReplacedData<'_>]) -> BTreeMap<Slot, AnswerKind> {
-    let mut answers = BTreeMap::new();
+/// Returns the answers from the newest point to the last one before the change.
+fn answers(group: &[ReplacedData<'_>]) -> Option<Vec<Answer>> {
+    let mut between = BTreeMap::new();
     for data in group {
         for answer in &data.answers {
             let is_newest = (answer.since..=answer.time).contains(&data.newest.time());
             if !is_newest || answer.kind == AnswerKind::LeftBehind {
-                answers.insert(Slot::at(answer.time), answer.kind);
+                between.insert(answer.time, *answer);
             }
         }
     }
-    answers
+    let newest = Answer {
+        kind: AnswerKind::NewEtcd,
+        since: group.iter().map(|it| it.replacement.after).min()?.time(),
+        time: group.iter().map(|it| it.newest).max()?.time(),
+    };
+    let replaced = Answer {
+        kind: AnswerKind::Replaced,
+        since: Timestamp::MIN,
+        time: group.iter().map(|it| it.replacement.before).max()?.time(),
+    };
+    let mut answers = vec![newest];
+    answers.extend(between.into_values().rev());
+    answers.push(replaced);
+    Some(answers)
 }
 
 fn accept_data_advice(data: &ReplacedData<'_>) -> Text {
@@ -199,12 +186,7 @@ fn accept_data_advice(data: &ReplacedData<'_>) -> Text {
             ]);
         }
     }
-    let name = &etcd_cluster.name;
-    text![
-        advice,
-        "To accept it for {name}, ",
-        accept_data(etcd_cluster)
-    ]
+    text![advice, accept_advice(etcd_cluster)]
 }
 
 /// Warns if the members run a new etcd that nobody has accepted.

@@ -55,7 +55,7 @@ pub(super) fn ensure_no_awaited_point(
         without.etcd_cluster = Some(names.join(","));
     }
     let (names, pending) = (etcd_clusters(names), pending.readable());
-    let message = Text::from_steps([
+    let message = Text::question(
         text!["Decide whether to keep the newer data of {names} in the pending point {pending}"],
         text![
             "To keep it, wait a few minutes, and then ",
@@ -63,6 +63,6 @@ pub(super) fn ensure_no_awaited_point(
             ". To recover {names} without it, ",
             without
         ],
-    ]);
+    );
     Err(Refusal::new(RefusalKind::ChoiceRequired, message))
 }

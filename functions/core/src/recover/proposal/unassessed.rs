@@ -162,7 +162,7 @@ pub(super) fn ensure_survivors_assessed(
     let answers = answers
         .and(roll_back(proposer, &at_stake, planned))
         .and(restore_manually(proposer, &at_stake));
-    let message = Text::from_steps([question, answers]);
+    let message = Text::question(question, answers);
     Err(Refusal::new(RefusalKind::SnapshotNotCompleted, message))
 }
 

@@ -14,7 +14,7 @@ use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::claiming_volumes;
-use crate::model::kops::spec::update_volume_size_step;
+use crate::model::kops::spec::{increased_size, update_volume_size_step};
 use crate::model::kops::terraform;
 use crate::model::members::replacement::{ManualReplacement, MemberResources};
 use crate::model::members::{SharedNodes, replace_member_offer};
@@ -174,12 +174,12 @@ fn survivor_inspection_steps(observed: &ObservedCluster, record: &RecoveryRecord
 fn spec_resize_steps(observed: &ObservedCluster, record: &RecoveryRecord) -> Vec<Step> {
     let mut steps = Vec::new();
     for (name, restored) in &record.intent.etcd {
-        if let Some(size) = restored.size {
-            steps.push(update_volume_size_step(
-                &observed.etcd_cluster_id(name),
-                size,
-            ));
-        }
+        let id = observed.etcd_cluster_id(name);
+        let backups = &observed.snapshots.classified().trusted;
+        let size = restored
+            .size
+            .max(increased_size(&id, &observed.volumes, backups));
+        steps.extend(size.map(|size| update_volume_size_step(&id, size)));
     }
     steps
 }

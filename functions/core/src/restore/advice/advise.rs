@@ -5,7 +5,7 @@ use etcd_backup_contract::text;
 
 use super::offer::{Advisor, Offer, describe};
 use super::question::Question;
-use crate::restore::evidence::EtcdClusterEvidence;
+use crate::model::evidence::EtcdClusterEvidence;
 
 /// What the operator should do about one etcd cluster, other than follow a plan's steps.
 pub(crate) enum Suggestion {

@@ -4,13 +4,15 @@ use std::slice;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
+use etcd_backup_contract::links;
 use etcd_backup_contract::restore::{Event, Highlights};
 use etcd_backup_contract::warning::Warning;
+use jiff::SignedDuration;
 
 use super::advise::Suggestion;
 use super::data_refusal::data_refusal;
 use super::joint_offer::{Joining, describe_offers};
-use super::offer::Offer;
+use super::offer::{Keep, Offer};
 use super::other_clusters::{OtherEtcdClusters, RestoreChoice};
 use super::steps::facts::CutoverFacts;
 use super::suggestion::{suggest, suggest_without_plan};
@@ -19,6 +21,9 @@ use crate::model::volume_plan::member_plan::MemberRestorePlans;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
+
+/// Hourly backups leave a point that is at most this old.
+const RECENT_DATA: SignedDuration = SignedDuration::from_hours(2);
 
 /// What a plan tells the operator, besides its refusals and warnings.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -85,6 +90,10 @@ impl PlanAdvice {
             .cut_over
             .then(|| CutoverFacts::new(situation, selection, plans, stages, &others));
         let mut highlights = diagnosis::describe(situation, selection);
+        highlights.newer_in_store = cutover
+            .as_ref()
+            .filter(|_| suggestion.is_none())
+            .and_then(|cutover| newer_in_store(situation, selection, cutover));
         highlights.split_zones = split_zones::gist(situation, &plans.restored);
 
         if situation.diagnosis.is_some() {
@@ -98,10 +107,16 @@ impl PlanAdvice {
                 highlights.joining = others.routine_plans();
             }
         }
+        let loss = offer.as_ref().and_then(|(offer, _)| offer.loss.as_ref());
+        // The repair advises against a restore, and so would answer that question.
+        let repair_steps = match loss.map(|loss| &loss.keep) {
+            Some(Keep::Start) => Vec::new(),
+            _ => situation.repair_steps(),
+        };
         Self {
             highlights,
             is_discouraged,
-            repair_steps: situation.repair_steps(),
+            repair_steps,
             cutover,
             data_refusal,
             lacks_permission_check: false,
@@ -117,6 +132,21 @@ impl PlanAdvice {
             zone_correction: None,
         }
     }
+}
+
+/// Points to etcd-manager's own backups, which it takes every 15 minutes, if the newest data is old.
+fn newer_in_store(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+    cutover: &CutoverFacts,
+) -> Option<String> {
+    situation.diagnosis.as_ref()?;
+    let is_old = situation.now.duration_since(selection.data_time()?) > RECENT_DATA;
+    let asks_for_time = situation.wanted.limit.is_some() || situation.prefers_older_data();
+    (is_old && !asks_for_time && cutover.may_have_local_store()).then(|| {
+        let link = links::NEWER_STORE_BACKUP.path();
+        format!("etcd-manager may have a newer backup ({link}).")
+    })
 }
 
 impl Suggestion {

@@ -18,6 +18,7 @@ use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters}
 use crate::model::catalog::{DataCatalog, DataRequest, HistoryChoice};
 use crate::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
+use crate::model::evidence::ClusterEvidence;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::members::HealthSignals;
 use crate::model::point::advice::no_copies_refusal;
@@ -25,9 +26,25 @@ use crate::model::point::deletion::accepted_at;
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::RestoreSettings;
-use crate::restore::evidence::ClusterEvidence;
 use crate::restore::request::validated::ListRequest;
 use crate::restore::selection::zones::{RegionZones, ZoneGuesser};
+
+/// How to start a manual restore.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ListSuggestion {
+    /// The advice, with the event to send.
+    pub advice: Text,
+    /// Whether it is to restore scheduled copies, or to choose between them and this region's data.
+    pub is_about_copies: bool,
+}
+
+impl ListSuggestion {
+    /// Adds the suggestion to a list.
+    pub fn add_to(self, list: &mut ListResult) {
+        list.suggestion = Some(self.advice);
+        list.suggests_copies = self.is_about_copies;
+    }
+}
 
 /// Returns how to start a manual restore of the most urgent etcd cluster in a list, unless it needs
 /// a repair instead.
@@ -39,7 +56,7 @@ pub fn suggest_restore(
     here: RegionZones<'_>,
     settings: &RestoreSettings,
     now: Timestamp,
-) -> Option<Text> {
+) -> Option<ListSuggestion> {
     let standby = urgent_standby(listing, statuses, list, now);
     let (id, newest) = match &standby {
         Some(standby) => (standby.id.clone(), None),
@@ -91,19 +108,23 @@ pub fn suggest_restore(
     };
     let signals = HealthSignals::from_volumes(&listing.volumes);
     let evidence = ClusterEvidence::collect(signals, &listing.snapshots, &id, now);
+    let suggest = |advice| ListSuggestion {
+        advice,
+        is_about_copies: !matches!(history, HistoryChoice::Local),
+    };
     let mut suggestion = match history {
         HistoryChoice::Copies(copies) => advisor.with_copies(copies).advise(&evidence.own)?,
         HistoryChoice::Both(copies) => {
-            return Some(text![
+            return Some(suggest(text![
                 "Two regions have usable data: ",
                 copies.describe_revisions(),
                 ". To choose one, ",
                 Remedy::send(id.event(Mode::Plan))
-            ]);
+            ]));
         }
         HistoryChoice::Local => match advisor.advise(&evidence.own) {
             Some(suggestion) => suggestion,
-            None => return suggest_unusable_point(newest, &advisor),
+            None => return suggest_unusable_point(newest, &advisor).map(suggest),
         },
     };
 
@@ -120,7 +141,7 @@ pub fn suggest_restore(
             offer.replace(true);
         }
     }
-    Some(suggestion.describe(RestoreChoice {
+    Some(suggest(suggestion.describe(RestoreChoice {
         evidence: &evidence,
         volumes: &listing.volumes,
         advisor,
@@ -129,7 +150,7 @@ pub fn suggest_restore(
         is_applied: false,
         late_undo: None,
         parts: &[],
-    }))
+    })))
 }
 
 /// Returns the region whose data to offer: the one that the request names, or the source during a

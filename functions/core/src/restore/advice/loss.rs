@@ -9,23 +9,24 @@ use std::mem::discriminant;
 use etcd_backup_contract::advice::{Remedy, Text, join};
 use etcd_backup_contract::humanize::{etcd_clusters, members};
 use etcd_backup_contract::restore::{Event, Mode};
+use etcd_backup_contract::status::Need;
 use etcd_backup_contract::{links, text, verify};
 
 use super::offer::{Advisor, Keep, Loss, Offer};
-use crate::model::catalog::{DataEntry, DataRequest};
+use crate::model::catalog::DataEntry;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Member;
 use crate::model::kops::zone_outage::ZoneOutage;
 
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::evidence::EtcdClusterEvidence;
+use crate::model::evidence::at_stake::{DataOnVolumes, SkippedPoint, skipped_point};
+use crate::model::members::MemberList;
 use crate::model::members::replacement::TaggedVolume;
-use crate::model::members::{DuplicateChoice, MemberList};
 use crate::model::point::advice::verify_event;
 use crate::model::raft::quorum;
-use crate::model::volume_plan::newer_data::awaited_point;
 use crate::model::volume_plan::source::RestoreSources;
-use crate::restore::evidence::EtcdClusterEvidence;
 use crate::restore::situation::Situation;
 
 impl Advisor<'_> {
@@ -57,27 +58,22 @@ impl Advisor<'_> {
             return None;
         }
         let health = &evidence.health;
-        let duplicates = find_duplicates(evidence);
-        let (kept, keep): (Vec<&Volume>, Keep) = if !duplicates.is_empty() {
-            let untag = duplicates
-                .iter()
-                .map(|(member, kept)| untag_others(&health.member_list, member, kept));
-            let kept = duplicates.iter().flat_map(|(_, kept)| kept).copied();
-            (kept.collect(), Keep::Untag(Text::join(untag, ", ")))
-        } else if health.can_rebuild() {
-            let (survivors, volumes) = (health.survivors(), health.member_list.volumes.iter());
-            let surviving = volumes.filter(|(member, _)| survivors.contains(member));
-            let (cluster, signals) = (&self.etcd_cluster.cluster, health.signals);
-            let outages = signals
-                .status_checks
-                .map(|it| ZoneOutage::find_all(cluster, signals.volumes, it));
-            let awaits_zone = outages.is_some_and(|outages| !outages.is_empty());
-            (
-                surviving.map(|(_, it)| *it).collect(),
-                Keep::Rebuild { awaits_zone },
-            )
-        } else {
-            return None;
+        let (kept, keep): (Vec<&Volume>, Keep) = match evidence.data_on_volumes()? {
+            DataOnVolumes::Duplicates(duplicates) => {
+                let untag = duplicates
+                    .iter()
+                    .map(|(member, kept)| untag_others(&health.member_list, member, kept));
+                let kept = duplicates.iter().flat_map(|(_, kept)| kept).copied();
+                (kept.collect(), Keep::Untag(Text::join(untag, ", ")))
+            }
+            DataOnVolumes::Survivors(volumes) => {
+                let (cluster, signals) = (&self.etcd_cluster.cluster, health.signals);
+                let outages = signals
+                    .status_checks
+                    .map(|it| ZoneOutage::find_all(cluster, signals.volumes, it));
+                let awaits_zone = outages.is_some_and(|outages| !outages.is_empty());
+                (volumes, Keep::Rebuild { awaits_zone })
+            }
         };
         let owners = health.member_list.volumes.iter();
         let owners = owners.filter(|(_, volume)| kept.contains(volume));
@@ -107,22 +103,12 @@ impl Advisor<'_> {
             .copied_from
             .and_then(|it| evidence.catalog.copies_from(it));
         let points = copies.map_or(&evidence.points, |copies| &copies.points);
-        let (lineage, limit) = (&self.catalog.lineage, self.wanted.limit);
-        let pending = awaited_point(points, lineage, selected.time, limit, self.now);
-        let (slot, state, keep) = if let Some(slot) = pending {
-            (slot, "pending", Keep::Wait)
-        } else {
-            let verifying = DataRequest {
-                declines_verification: false,
-                ..self.wanted.clone()
-            };
-            let best = self.catalog.recommend(&verifying)?;
-            let verify = best.verify.filter(|_| best.entry.time > selected.time)?;
-            (
-                Slot::at(best.entry.time),
-                "unverified",
-                Keep::Verify(verify),
-            )
+        let skipped = skipped_point(self.catalog, points, selected.time, self.wanted, self.now)?;
+        let (slot, state, keep) = match skipped {
+            SkippedPoint::Pending(slot) => (slot, "pending", Keep::Wait),
+            SkippedPoint::Unverified { point, verify } => {
+                (point, "unverified", Keep::Verify(verify))
+            }
         };
         let (name, newer) = (self.name(), slot.readable());
         let accept = self
@@ -141,36 +127,6 @@ impl Advisor<'_> {
     fn name(&self) -> String {
         etcd_clusters([&self.etcd_cluster.name])
     }
-}
-
-/// Returns the volumes that may have the latest data, for each member that has several volumes.
-fn find_duplicates<'a>(evidence: &EtcdClusterEvidence<'a>) -> Vec<(Member, Vec<&'a Volume>)> {
-    let (health, points) = (&evidence.health, &evidence.points);
-    let mut found = Vec::new();
-    for member in health.names() {
-        let is_damaged = |volume| {
-            let cluster = &health.etcd_cluster.cluster;
-            let fault = health
-                .signals
-                .detect_fault(cluster, &member, volume, points);
-            fault.is_some_and(|fault| fault.is_damaged())
-        };
-        let intact: Vec<&Volume> = health
-            .duplicates_with_data()
-            .filter(|(it, volume)| *it == member && !is_damaged(volume))
-            .map(|(_, volume)| *volume)
-            .collect();
-        if intact.is_empty() {
-            continue;
-        }
-        let members = &health.member_list;
-        let kept = match members.choose_duplicate(&member, &intact, points, evidence.records) {
-            DuplicateChoice::Keep(volume) => vec![volume],
-            DuplicateChoice::Diverged { .. } | DuplicateChoice::Unknown => intact,
-        };
-        found.push((member, kept));
-    }
-    found
 }
 
 /// Returns the commands that leave the member with one volume, for each that it may `keep`.
@@ -231,6 +187,36 @@ pub(super) fn ask_before_widening(
     }
 }
 
+/// Asks whether the nodes were stopped for a rollback to the time that the request names. Nothing
+/// else tells that from an outage, which only needs them started.
+pub(super) fn ask_about_stopped_nodes(situation: &Situation<'_>) -> Option<Offer> {
+    let (diagnosis, request) = (situation.diagnosis.as_ref()?, situation.request);
+    let names_time =
+        situation.wanted.as_of().is_some() && request.selector.snapshot_ids().is_empty();
+    let is_stopped = matches!(diagnosis.need, Some(Need::Start | Need::Attach))
+        && diagnosis.health.only_lacks_nodes()
+        && diagnosis.wait.is_none();
+    if request.replace || !names_time || !is_stopped {
+        return None;
+    }
+    let (id, event) = (
+        &diagnosis.health.etcd_cluster,
+        situation.resolved.original(),
+    );
+    let loss = Loss {
+        finding: text!["on the volumes of ", etcd_clusters([&id.name])],
+        keep: Keep::Start,
+        accept: Event {
+            replace: Some(true),
+            ..event.clone()
+        },
+    };
+    Some(Offer {
+        loss: Some(loss),
+        ..Offer::new(id, event)
+    })
+}
+
 /// Words the first of these offers' questions, for all etcd clusters that have the same one.
 pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
     let (first, first_loss) = offers.iter().find_map(|it| Some((it, it.loss.as_ref()?)))?;
@@ -265,6 +251,10 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
             text![wait, commands::recover(&first.etcd_cluster.cluster)]
         }
         Keep::Repair(advice) => advice.clone(),
+        Keep::Start => text![
+            "start the nodes. For the steps, ",
+            Remedy::send(first.etcd_cluster.event(Mode::List))
+        ],
         Keep::Wait => text!["wait a few minutes, and then ", Remedy::send(undecided)],
         Keep::Verify(slot) => {
             let verify = verify::Event {
@@ -277,10 +267,11 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
     };
     let alternative = match first_loss.keep {
         Keep::Repair(_) => "roll back all members",
+        Keep::Start => "roll back",
         _ => "restore a point",
     };
     let findings = Text::join(losses.iter().map(|loss| &loss.finding), ", and ");
-    Some(Text::from_steps([
+    Some(Text::question(
         text!["Decide whether to keep the newer data ", findings],
         text![
             "To keep it, ",
@@ -288,5 +279,5 @@ pub(super) fn ask(offers: &[&Offer]) -> Option<Text> {
             ". To {alternative} instead, which loses all later writes, ",
             Remedy::send(Event::join(accepting)?)
         ],
-    ]))
+    ))
 }

@@ -10,9 +10,9 @@ use jiff::Timestamp;
 use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
+use crate::model::evidence::EtcdClusterEvidence;
 use crate::model::lineage::Continuity;
 use crate::model::settings::ForeignSnapshots;
-use crate::restore::evidence::EtcdClusterEvidence;
 use crate::restore::request::to_event::to_string_map;
 use crate::restore::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::restore::situation::Situation;
@@ -51,6 +51,8 @@ pub(super) enum Keep {
     },
     /// Replace a failed member while the others keep running, with this advice.
     Repair(Text),
+    /// Start the stopped nodes.
+    Start,
     Wait,
     Verify(Slot),
 }

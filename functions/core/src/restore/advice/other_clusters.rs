@@ -14,12 +14,12 @@ use super::offer::{Advisor, Offer, describe};
 use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::volume::Volume;
+use crate::model::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::model::lineage::late_undo::LateUndo;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::in_progress::restores_in_progress;
-use crate::restore::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
 
@@ -158,12 +158,12 @@ impl OtherEtcdClusters {
             // Its stale volumes must not start beside restored copies until the operator has chosen.
             let is_undecided =
                 matches!(history, HistoryChoice::Both(it) if it.is_wiped() && !it.is_restored);
-            let keeps_rival = other.runs_rival() && !others.is_copied && copies.is_none();
-            if keeps_rival && !is_part {
+            let joins_failover = others.is_copied
+                && (other.needs_restore(copies) || other.has_never_run() || is_undecided);
+            let is_lost = other.joins_restore(copies) || joins_failover;
+            if other.runs_rival() && !others.is_copied && copies.is_none() && !is_part {
                 others.rivals.push(id.name.clone());
             }
-            let is_lost = (other.needs_restore(copies) && !keeps_rival)
-                || (others.is_copied && (other.has_never_run() || is_undecided));
             let undone_too = choice.late_undo.and_then(|own| {
                 let mut undos = other.catalog.lineage.late_undos().into_iter();
                 undos.find(|undo| undo.has_same_cause(&own))
@@ -190,6 +190,11 @@ impl OtherEtcdClusters {
             }
         }
         others
+    }
+
+    /// Returns whether another etcd cluster needs a restore, in this event or a later one.
+    pub(super) fn has_lost(&self) -> bool {
+        self.has_lost_part || !self.lost.is_empty()
     }
 
     pub(super) fn joining(&self) -> Joining {
@@ -448,13 +453,7 @@ fn next_plan(
     let Some(best) = advisor.catalog.recommend(wanted) else {
         return NextPlan::Impossible;
     };
-    let has_rival = advisor
-        .catalog
-        .lineage
-        .branch(wanted.as_of())
-        .rival()
-        .is_some();
-    if best.rival.is_some() || (best.is_searching && has_rival) {
+    if advisor.catalog.asks_between_etcds(&best, wanted) {
         return own_plan;
     }
     // The joint plan asks.
@@ -469,7 +468,7 @@ fn next_plan(
     // whether to offer `replace`.
     let has_volumes = !other.health.member_list.volumes.is_empty();
     let is_lost = other.health.needs_recovery() || history.copies().is_some();
-    let must_ask = history.copies().is_none() && other.health.has_data_to_keep();
+    let must_ask = history.copies().is_none() && other.data_on_volumes().is_some();
     if (has_volumes && choice.is_applied && is_lost && !must_ask)
         || offer.follows_proven_wipe(other)
     {

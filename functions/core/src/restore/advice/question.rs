@@ -11,12 +11,13 @@ use jiff::Timestamp;
 
 use super::offer::Advisor;
 use super::other_clusters::RestoreChoice;
+use crate::model::catalog::question::{accept_advice, data_question};
 use crate::model::catalog::{Answer, AnswerKind, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
+use crate::model::evidence::EtcdClusterEvidence;
 use crate::model::members::diagnosis::Lifecycle;
-use crate::model::point::advice::{accept_data, verify_event};
-use crate::restore::evidence::EtcdClusterEvidence;
+use crate::model::point::advice::verify_event;
 
 /// The data of one etcd cluster between which the operator must choose.
 pub(crate) struct Question {
@@ -151,63 +152,19 @@ impl Question {
 /// The first question is about the request's own etcd cluster.
 fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     let (own, others) = (&all[0], &all[1..]);
-    let mut subject = Text::default();
+    let mut names = Vec::new();
     if !others.is_empty() || !parts.is_empty() {
-        subject = text![
-            " for ",
-            etcd_clusters(all.iter().map(|it| &it.etcd_cluster.name))
-        ];
+        names.extend(all.iter().map(|it| &it.etcd_cluster.name));
     }
-    let mut options = Vec::new();
-    for answer in &own.answers {
+    let restore = |answer: &Answer| {
         let joining = others.iter().filter_map(|other| {
             let counterpart = other.counterpart(answer)?;
             let is_needed = !other.is_in_place(counterpart) || parts.contains(&other.etcd_cluster);
             is_needed.then(|| other.event(counterpart))
         });
-        let time = Slot::at(answer.time).readable();
-        let event = own.event(answer).with_parts(joining);
-        options.push(text!["For the data until {time}, ", Remedy::send(event)]);
-    }
-    for intact in all.iter().filter(|it| it.is_intact) {
-        let id = &intact.etcd_cluster;
-        options.push(text![
-            format!(
-                "To keep the current data of {} without a restore, ",
-                etcd_clusters([&id.name])
-            ),
-            accept_data(id)
-        ]);
-    }
-    let question = text![
-        "Decide which data you want",
-        subject,
-        ": ",
-        describe_times(&own.answers)
-    ];
-    Text::from_steps([question, Text::join(options, ". ")])
-}
-
-/// Says where each answer's data ends. Only the operator can tell from that which one is empty.
-fn describe_times(answers: &[Answer]) -> String {
-    let mut clauses = Vec::new();
-    let mut new_etcds = 0;
-    for (index, answer) in answers.iter().enumerate() {
-        let clause = match answer.kind {
-            AnswerKind::NewEtcd if new_etcds == 0 => "a new etcd that nobody accepted ran until",
-            AnswerKind::NewEtcd => "an earlier one ran until",
-            AnswerKind::LeftBehind => "an undo left behind writes up to",
-            AnswerKind::Replaced if index == 1 => "the data that it replaced ends at",
-            AnswerKind::Replaced => "the data before them ends at",
-        };
-        new_etcds += usize::from(answer.kind == AnswerKind::NewEtcd);
-        let conjunction = if index + 1 == answers.len() {
-            "and "
-        } else {
-            ""
-        };
-        let time = Slot::at(answer.time).readable();
-        clauses.push(format!("{conjunction}{clause} {time}"));
-    }
-    clauses.join(", ")
+        Remedy::send(own.event(answer).with_parts(joining))
+    };
+    let intact = all.iter().filter(|it| it.is_intact);
+    let acceptances = intact.map(|it| accept_advice(&it.etcd_cluster));
+    data_question(&names, &own.answers, restore, acceptances.collect())
 }

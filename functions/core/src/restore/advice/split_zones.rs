@@ -12,11 +12,11 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 
 use crate::model::catalog::DataRequest;
 use crate::model::ec2::ids::{EtcdClusterId, MemberRef, Zone};
+use crate::model::evidence::EtcdClusterEvidence;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::volume_plan::last_backups::LastBackups;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
-use crate::restore::evidence::EtcdClusterEvidence;
 use crate::restore::request::validated::AllowedRisk;
 use crate::restore::situation::Situation;
 
@@ -44,7 +44,7 @@ pub(crate) fn refusal(situation: &Situation<'_>, members: &[MemberRestorePlan]) 
         let id = &namesake.etcd_cluster;
         let mut others = situation.evidence.others.iter();
         let must_ask =
-            others.any(|it| it.health.etcd_cluster == *id && it.health.has_data_to_keep());
+            others.any(|it| it.health.etcd_cluster == *id && it.data_on_volumes().is_some());
         let part = joining.entry(id).or_insert(Event {
             replace: (!must_ask).then_some(true),
             allow_attached: plan.allow_attached,

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::advise::Suggestion;
 use crate::model::catalog::{DataCatalog, HistoryChoice, minute_question};
-use crate::restore::evidence::EtcdClusterEvidence;
+use crate::model::evidence::EtcdClusterEvidence;
 use crate::restore::request::validated::RestoreRequest;
 use crate::restore::situation::Situation;
 

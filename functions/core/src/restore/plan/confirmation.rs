@@ -56,7 +56,15 @@ pub(super) fn enforce_confirmed_plan(
         return;
     };
     // Later-stage events and version 0.1 events have no digest.
-    if apply.confirmed.digest.is_none() || !plan.refusals.is_empty() {
+    if apply.confirmed.digest.is_none() {
+        return;
+    }
+    // Nobody should stop the nodes for an apply that would then be refused.
+    let is_attached = |refusal: &Refusal| refusal.kind == RefusalKind::VolumeAttached;
+    let is_about_volume = |it: &Refusal| is_attached(it) || it.kind == RefusalKind::MemberClaimed;
+    let asks_to_stop_nodes =
+        plan.refusals.iter().any(is_attached) && plan.refusals.iter().all(is_about_volume);
+    if !plan.refusals.is_empty() && !asks_to_stop_nodes {
         return;
     }
     let changed = |change: &str| {
@@ -85,12 +93,12 @@ pub(super) fn enforce_confirmed_plan(
         changed("the settings, tags, zones or members no longer match the plan")
     };
     let refusal = Refusal::new(RefusalKind::PlanChanged, message);
-    plan.refusals.push(with_undo_advice(
+    plan.refusals = vec![with_undo_advice(
         refusal,
         observed,
         request,
         &plan.etcd_cluster,
-    ));
+    )];
 }
 
 /// Describes the first difference from the confirmed snapshots and volumes.

@@ -21,6 +21,7 @@ use super::shared_zones::refuse_split_nodes;
 use super::stages::{StagePlan, plan_stages};
 use super::{cutover, later_stage, zones};
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId};
+use crate::model::evidence::ClusterEvidence;
 use crate::model::kops::generation::KopsGeneration;
 use crate::model::settings::RestoreSettings;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, MemberRestorePlans};
@@ -33,7 +34,6 @@ use crate::restore::advice::explanation::{PlanAdvice, selection_warnings, with_a
 use crate::restore::advice::other_history;
 use crate::restore::advice::steps::settings::settings_steps;
 use crate::restore::advice::{split_zones, zone_outage};
-use crate::restore::evidence::ClusterEvidence;
 use crate::restore::observed::RestoreObservation;
 use crate::restore::request::validated::{AllowedRisk, RestoreRequest, SourceSelector};
 use crate::restore::selection::history::SelectedHistory;

@@ -114,10 +114,12 @@ impl RestorePlan {
     }
 
     /// Withholds the `apply` event, unless another refusal already does. A question replaces the
-    /// refusals that would answer it in passing.
+    /// refusals that would answer it in passing, and the one that says to stop the nodes.
     pub(super) fn refuse_data(&mut self, refusal: Refusal) {
         if refusal.kind == RefusalKind::ChoiceRequired {
-            self.refusals.retain(|it| it.message.action_count() == 0);
+            self.refusals.retain(|it| {
+                it.message.action_count() == 0 && it.kind != RefusalKind::VolumeAttached
+            });
         } else if !self.can_apply_once_detached() {
             return;
         }

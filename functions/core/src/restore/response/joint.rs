@@ -44,6 +44,13 @@ pub fn accept_all<R, T>(
             }
         }
     }
+    // Nobody should stop the nodes for an event that another part rules out.
+    if refusals
+        .iter()
+        .any(|(it, _)| it.kind == RefusalKind::PlanChanged)
+    {
+        refusals.retain(|(it, _)| it.kind != RefusalKind::VolumeAttached);
+    }
     let messages = refusals
         .into_iter()
         .map(|(refusal, names)| Refusal::new(refusal.kind, for_parts(names, &refusal.message)));

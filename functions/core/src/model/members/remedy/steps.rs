@@ -75,6 +75,17 @@ impl MembershipHealth<'_> {
         }
     }
 
+    /// Returns whether every member has its data, and only waits for a node to be started.
+    pub(crate) fn only_lacks_nodes(&self) -> bool {
+        let awaits_start = |fault: &HealthFault| match &fault.cause {
+            FaultCause::Stopped(groups) => {
+                !groups.is_empty() && groups.iter().all(|group| group.size.desired == 0)
+            }
+            cause => *cause == FaultCause::Detached,
+        };
+        self.member_loss().is_none() && self.faults().all(awaits_start)
+    }
+
     fn replace_lost_steps(&self) -> Repair {
         let mut repair = self
             .member_loss()
@@ -230,7 +241,7 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
     if !at_zero.is_empty() {
         sentences.push(text![
             "Unless you are about to apply a restore, start each Auto Scaling group that is at 0: ",
-            Text::join(at_zero.into_iter().map(scale_up_command), ", "),
+            Text::join(at_zero.into_iter().map(ScalingGroup::start_command), ", "),
         ]);
     }
     if !not_launching.is_empty() {
@@ -285,26 +296,6 @@ fn detached_volume_steps(faults: &[&HealthFault]) -> Vec<Text> {
         links::DETACHED_VOLUMES,
         ")"
     ]]
-}
-
-/// Returns the command that scales a group to one node, the size that kops uses for control-plane
-/// groups. Raises a maximum of 0, because Auto Scaling rejects a desired capacity above it (API
-/// reference, `UpdateAutoScalingGroup`).
-fn scale_up_command(group: &ScalingGroup) -> Shell {
-    let mut arguments = vec![
-        "autoscaling",
-        "update-auto-scaling-group",
-        "--auto-scaling-group-name",
-        group.name.as_str(),
-        "--min-size",
-        "1",
-        "--desired-capacity",
-        "1",
-    ];
-    if group.max == 0 {
-        arguments.extend(["--max-size", "1"]);
-    }
-    Shell::new(Tool::Aws, arguments)
 }
 
 fn list_activities_command(group: &ScalingGroup) -> Shell {

@@ -1,6 +1,8 @@
 //! What the operator must do if new volumes are encrypted differently from the old ones. kops cannot
 //! change a volume's encryption, and Terraform would replace the volume with a blank one.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{field, printable, text};
@@ -59,7 +61,28 @@ pub(crate) fn encryption_changes(
         keys.iter()
             .map(|key| key_access_message(key, is_new_to_nodes)),
     );
+    changes.extend(replaced_keys(members).into_iter().map(snapshot_key_message));
     changes
+}
+
+/// Returns the snapshots' keys that may be customer managed, and that the new volumes will not have.
+fn replaced_keys(members: &[MemberRestorePlan]) -> BTreeSet<&str> {
+    let changed = members.iter().filter(|member| {
+        member.new.kms_key.is_some() && member.snapshot_key != member.new.settings.kms_key
+    });
+    changed
+        .filter_map(|member| customer_key(member.snapshot_key.as_deref()))
+        .collect()
+}
+
+/// EBS decrypts a snapshot to encrypt its volume with another key (EBS user guide, "Amazon EBS
+/// encryption examples").
+fn snapshot_key_message(key: &str) -> Text {
+    let key = printable::sentence(key);
+    text![
+        "EBS also needs the snapshots' key, {key}. If that key is customer managed, check that it is \
+         enabled and listed in `KmsKeyArns`"
+    ]
 }
 
 /// Returns the warnings for a blank volume that EBS encrypts by default, unlike the old one.

@@ -53,7 +53,7 @@ impl ClusterLifecycle {
     ) -> Result<Option<Part>, String> {
         let mut etcd = self.etcdctl_target(advice).unwrap_or(default_etcd);
         let spans = advice.spans();
-        let steps: Vec<&[Span<'_>]> = spans.split(|span| *span == Span::NextStep).collect();
+        let steps: Vec<&[Span<'_>]> = spans.split(Span::ends_step).collect();
         let mut restore_command = None;
         let mut skip_to_last = false;
         for (index, step) in steps.iter().enumerate() {
@@ -78,6 +78,10 @@ impl ClusterLifecycle {
                             advice,
                             &steps[index..].concat(),
                         );
+                        if applies && precondition == Precondition::DataReplacedOnPurpose {
+                            // Accepting the data is the alternative to the answers before it.
+                            restore_command = None;
+                        }
                         stops_here = applies && precondition == Precondition::MainWouldLoseQuorum;
                         self.log(format!("  {precondition:?}: {applies}"));
                         checks_ids = precondition == Precondition::OldIdIsListed;

@@ -81,8 +81,8 @@ impl ClusterLifecycle {
                     };
                 }
             }
-            // The model has no Terraform state, and a listing changes nothing.
-            (Tool::Terraform, _) | (Tool::Aws, ["s3", "ls", ..]) => {}
+            // The model has neither Terraform's state nor a store's files.
+            (Tool::Terraform, _) | (Tool::Aws, ["s3", "ls" | "cp", ..]) => {}
             _ => return Err("the simulation does not support this command".to_owned()),
         }
         Ok(())

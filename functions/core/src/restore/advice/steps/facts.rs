@@ -8,7 +8,7 @@ use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::text;
 
 use super::nodes::AffectedNodes;
-use super::resize::ResizedMembers;
+use super::resize::{ResizedMembers, update_spec_step};
 use super::stranded::{StrandedSteps, StrandedVolumes};
 use super::terraform::TerraformStateUpdate;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, VolumeId, Zone};
@@ -81,6 +81,11 @@ impl CutoverFacts {
             && (!self.detaching.is_empty() || self.nodes.is_any_running(&self.stranded.zones))
     }
 
+    /// Returns whether etcd-manager may have backed up this etcd cluster in this region.
+    pub(crate) fn may_have_local_store(&self) -> bool {
+        self.layout != Some(Layout::Protokube) && self.copied_from.is_none()
+    }
+
     pub(crate) fn new(
         situation: &Situation<'_>,
         selection: &RestoreSelection<'_>,
@@ -94,6 +99,13 @@ impl CutoverFacts {
         let zones: BTreeSet<&Zone> = plans.restored.iter().map(|it| &it.new.zone).collect();
         let only_zones = (!sources.covers_all_members()).then_some(&zones);
         let attached = attached_among(volumes, plans.volumes_to_retire());
+        let mut nodes = match only_zones {
+            Some(zones) => AffectedNodes::in_zones(observed, zones, &attached),
+            None => AffectedNodes::all(observed, &attached),
+        };
+        if let Some(groups) = &observed.groups {
+            nodes.add_groups(groups, &id.cluster, &zones);
+        }
         let stranded = StrandedVolumes::find(volumes, request, plans);
         // EC2 may be unable to detach a stranded volume.
         let detachable = |attached: &[&Volume]| {
@@ -114,13 +126,14 @@ impl CutoverFacts {
             before_stop.extend(safeguards.into_iter().map(Step::new));
         }
         let mut spec_changes = Vec::from_iter(changed.as_ref().map(ChangedMembers::step_after));
-        spec_changes.extend(resized.as_ref().map(|it| it.update_spec_step(id)));
+        let managed = &situation.evidence.snapshots.trusted;
+        spec_changes.extend(update_spec_step(&plans.restored, sources, volumes, managed));
 
         let restore = StartedRestore {
             etcd_cluster: id,
             id: &request.id,
             volumes,
-            managed: &situation.evidence.snapshots.trusted,
+            managed,
         };
         let layout = cluster_layout(observed, sources);
         let mut with_volumes = volumes.iter().filter_map(volume_etcd_cluster);
@@ -133,10 +146,7 @@ impl CutoverFacts {
             is_later_stage: request.is_later_stage(),
             copied_from: selection.copied_from().cloned(),
             has_cluster_volumes: with_volumes.any(|other| other.cluster == id.cluster),
-            nodes: match only_zones {
-                Some(zones) => AffectedNodes::in_zones(observed, zones, &attached),
-                None => AffectedNodes::all(observed, &attached),
-            },
+            nodes,
             detaching: detachable(&attached),
             left_attached,
             stranded: stranded.steps(&id.cluster),

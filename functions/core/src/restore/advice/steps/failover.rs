@@ -1,7 +1,7 @@
 //! Operator steps for a restore from scheduled copies. The cluster may never have run in this
 //! region.
 
-use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::advice::{Remedy, Step};
 use etcd_backup_contract::{field, links, text};
 
 use crate::model::ec2::ids::Region;
@@ -28,11 +28,6 @@ pub(super) fn create_cluster_step() -> Step {
         field!(restore.zones),
     ])
     .with_details("kops also creates blank volumes, whose zones the restored volumes then take")
-}
-
-/// In a new store, kops writes only `etcd-cluster-spec` (run with kops 1.36.2).
-pub(super) fn write_marker_advice(names: &str) -> Text {
-    text!["kops does not write `etcd-cluster-created` to a new store, so write it for {names}"]
 }
 
 pub(super) fn start_nodes_step() -> Step {

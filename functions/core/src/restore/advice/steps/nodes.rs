@@ -2,12 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Step, Text, join};
-use etcd_backup_contract::text;
+use etcd_backup_contract::advice::{Shell, Step, Text, Tool, join};
+use etcd_backup_contract::{links, text};
 
-use crate::model::ec2::ids::{InstanceId, Zone};
+use crate::model::ec2::ids::{Cluster, InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
-use crate::model::restores::node_steps::{START_TOGETHER_TEXT, start_nodes_step, stop_command};
+use crate::model::groups::{ScalingGroup, start_command, stop_command};
+use crate::model::restores::node_steps::{start_nodes_step, stopped_groups};
 use crate::restore::observed::{ControlPlaneNode, RestoreObservation};
 
 /// The control-plane nodes affected by a restore.
@@ -16,6 +17,10 @@ pub(crate) struct AffectedNodes {
     control_plane: Vec<ControlPlaneNode>,
     /// Instances that have an old volume attached but are not tagged as control-plane nodes.
     other_instances: BTreeSet<InstanceId>,
+    /// The groups that start these nodes, by name, as far as they were read.
+    groups: BTreeMap<String, ScalingGroup>,
+    /// Whether the groups were read, and the cluster has none for its control plane.
+    lacks_groups: bool,
 }
 
 impl AffectedNodes {
@@ -32,7 +37,40 @@ impl AffectedNodes {
                 .filter(|instance| !is_control_plane(instance))
                 .cloned()
                 .collect(),
+            ..Self::default()
         }
+    }
+
+    /// Adds the listed groups, for new volumes in these zones. EC2 lists a terminated node for only
+    /// an hour, but does so even if its group is gone.
+    pub(super) fn add_groups(
+        &mut self,
+        listed: &[ScalingGroup],
+        cluster: &Cluster,
+        zones: &BTreeSet<&Zone>,
+    ) {
+        let mut groups = stopped_groups(listed, cluster, zones);
+        for node in &mut self.control_plane {
+            match listed
+                .iter()
+                .find(|it| Some(&it.name) == node.group.as_ref())
+            {
+                Some(group) => groups.push(group),
+                None if node.is_terminated => node.group = None,
+                None => {}
+            }
+        }
+        self.groups = groups
+            .into_iter()
+            .map(|it| (it.name.clone(), it.clone()))
+            .collect();
+        // A running node shows that its group exists, even if that lacks the role tag.
+        self.lacks_groups = self.control_plane.iter().all(|node| node.group.is_none())
+            && !listed.iter().any(|it| it.is_control_plane(cluster));
+    }
+
+    pub(super) fn lacks_groups(&self) -> bool {
+        self.lacks_groups
     }
 
     /// Selects the control-plane nodes that are in these zones or hold one of the `attached`
@@ -68,6 +106,8 @@ impl AffectedNodes {
                 }
             }
             union.other_instances.extend(nodes.other_instances.clone());
+            union.groups.extend(nodes.groups.clone());
+            union.lacks_groups |= nodes.lacks_groups;
         }
         union
     }
@@ -108,27 +148,52 @@ impl AffectedNodes {
 
     /// Returns the step that starts all nodes of a multi-member etcd cluster.
     pub(crate) fn start_all_step(&self) -> Step {
-        start_step(
-            text!["Start all control-plane nodes {START_TOGETHER_TEXT}"],
-            &self.control_plane,
-        )
+        self.start_step("Start all control-plane nodes together")
     }
 
     /// Returns the step that starts the node of a single-member etcd cluster.
     pub(crate) fn start_single_step(&self) -> Step {
-        start_step(text!["Start the control-plane node"], &self.control_plane)
+        self.start_step("Start the control-plane node")
     }
 
     /// Returns the step that starts the nodes outside these zones. Nodes inside them must not start
     /// yet.
     pub(super) fn start_other_zones_step(&self, zones: &BTreeSet<&Zone>) -> Step {
-        let mut outside = self.control_plane.clone();
-        outside.retain(|node| !zones.contains(&node.zone));
+        let mut outside = self.clone();
+        outside
+            .control_plane
+            .retain(|node| !zones.contains(&node.zone));
+        outside
+            .groups
+            .retain(|_, group| !group.zones.iter().any(|zone| zones.contains(zone)));
         let zones = join(zones.iter().copied());
-        start_step(
-            text!["Start the control-plane nodes outside {zones} {START_TOGETHER_TEXT}"],
-            &outside,
-        )
+        outside.start_step(&format!(
+            "Start the control-plane nodes outside {zones} together"
+        ))
+    }
+
+    /// kops must create the groups before the restore, because it would start nodes on any store.
+    pub(super) fn start_without_groups_step(&self) -> Step {
+        let step = self.start_all_step();
+        Step::new(text![
+            step.what,
+            ". If kops must create their groups, undo the restore instead, and follow ",
+            links::DELETED_CLUSTER
+        ])
+    }
+
+    fn start_step(&self, instruction: &str) -> Step {
+        let named = instances_by_group(&self.control_plane).into_keys();
+        let unread = named.filter(|name| !self.groups.contains_key(*name));
+        let mut commands: Vec<Shell> = unread.map(start_command).collect();
+        let ungrouped = ungrouped_instances(&self.control_plane);
+        if !ungrouped.is_empty() {
+            let call = ["ec2", "start-instances", "--instance-ids"];
+            let instances = ungrouped.iter().map(|instance| instance.as_str());
+            commands.push(Shell::new(Tool::Aws, call.into_iter().chain(instances)));
+        }
+        let groups: Vec<&ScalingGroup> = self.groups.values().collect();
+        start_nodes_step(instruction, &groups, commands)
     }
 }
 
@@ -188,9 +253,4 @@ fn ungrouped_instances(nodes: &[ControlPlaneNode]) -> Vec<&InstanceId> {
         .filter(|node| node.group.is_none() && !node.is_terminated)
         .map(|node| &node.instance)
         .collect()
-}
-
-fn start_step(instruction: Text, nodes: &[ControlPlaneNode]) -> Step {
-    let groups = instances_by_group(nodes).into_keys();
-    start_nodes_step(instruction, groups, &ungrouped_instances(nodes))
 }

@@ -9,9 +9,10 @@
 use etcd_backup_contract::advice::Step;
 
 use super::placeholder::new_volume_or_placeholder;
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::Member;
 use crate::model::ec2::volume::Volume;
-use crate::model::kops::spec::update_volume_size_step;
+use crate::model::kops::spec::{previous_size, update_volume_size_step};
+use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::member_plan::{MemberRestorePlan, NewVolumeIds};
 use crate::model::volume_plan::source::RestoreSources;
 
@@ -73,11 +74,28 @@ impl ResizedMembers {
             self.size_gib
         ))
     }
+}
 
-    /// Returns the step that updates the volume size in the cluster spec before kops runs again.
-    pub(super) fn update_spec_step(&self, etcd_cluster: &EtcdClusterId) -> Step {
-        update_volume_size_step(etcd_cluster, self.size_gib)
-    }
+/// Returns the step that updates the volume size in the cluster spec before kops runs again, if a new
+/// volume is larger than the backed-up one, or than the one that it replaces.
+pub(super) fn update_spec_step(
+    members: &[MemberRestorePlan],
+    sources: &RestoreSources<'_>,
+    volumes: &[Volume],
+    backups: &[ManagedSnapshot],
+) -> Option<Step> {
+    let grown = ResizedMembers::find(members, sources, volumes).map(|it| it.size_gib);
+    let larger = members.iter().filter_map(|member| {
+        let previous = previous_size(
+            &member.member_ref,
+            member.created.as_ref(),
+            volumes,
+            backups,
+        )?;
+        Some(new_size(member, volumes)).filter(|size| *size > previous)
+    });
+    let size = larger.chain(grown).max()?;
+    Some(update_volume_size_step(&sources.etcd_cluster, size))
 }
 
 /// Returns the size of the member's new volume in GiB. A later stage's event omits `size`, so the

@@ -17,7 +17,7 @@ use crate::model::restores::checks::{StartedMembers, check_etcd, check_members};
 use crate::model::restores::closing_steps::{
     remove_leases_step, replace_nodes_step, restart_external_clients_step, resume_kops_step,
 };
-use crate::model::store::before_start::check_store_step;
+use crate::model::store::before_start::prepare_store_step;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
 
 /// The cutover of one or more etcd clusters, each with the volumes created for it so far.
@@ -128,10 +128,21 @@ impl<'a> Cutover<'a> {
         if self.may_have_store() {
             needed.insert(0, "write access to etcd-manager's backup store");
         }
-        Step::new(format!(
-            "After the apply, you will need {}",
-            format_list(needed)
-        ))
+        let needed = text!["After the apply, you will need ", format_list(needed)];
+        if !self.lacks_groups() {
+            return Step::new(needed);
+        }
+        Step::new(text![
+            "No control-plane Auto Scaling group exists. If kops must create the groups, first follow ",
+            links::DELETED_CLUSTER,
+            ". ",
+            needed
+        ])
+    }
+
+    /// A failover has its own step that creates the groups.
+    fn lacks_groups(&self) -> bool {
+        self.first().nodes.lacks_groups() && self.copied_from().is_none()
     }
 
     fn startup_steps(&self) -> Vec<Step> {
@@ -152,18 +163,14 @@ impl<'a> Cutover<'a> {
     fn store_step(&self) -> Option<Step> {
         let mut layouts = self.facts().map(|part| part.layout);
         let layout = layouts.find(|layout| *layout != Some(Layout::Protokube))?;
-        let mut step = check_store_step(&self.first().etcd_cluster.cluster, layout)?;
-        let (copied, local): (Vec<_>, Vec<_>) =
-            self.facts().partition(|part| part.copied_from.is_some());
-        if !copied.is_empty() {
-            step.what = step
-                .what
-                .and(Some(failover::write_marker_advice(&names(copied))));
+        let (mut copied, mut local) = (Vec::new(), Vec::new());
+        for part in self.facts() {
+            match part.copied_from {
+                Some(_) => copied.push(&part.etcd_cluster.name),
+                None => local.push(&part.etcd_cluster.name),
+            }
         }
-        if !local.is_empty() {
-            step.what = step.what.and(Some(save_newer_backup_advice()));
-        }
-        Some(step)
+        prepare_store_step(&self.first().etcd_cluster.cluster, layout, &copied, &local)
     }
 
     fn start_nodes_step(&self) -> Step {
@@ -176,6 +183,8 @@ impl<'a> Cutover<'a> {
             self.nodes().start_other_zones_step(&stranded_zones)
         } else if self.copied_from().is_some() {
             failover::start_nodes_step()
+        } else if self.lacks_groups() {
+            self.nodes().start_without_groups_step()
         } else if self.facts().any(|part| part.member_count > 1) {
             self.nodes().start_all_step()
         } else {
@@ -374,25 +383,6 @@ pub(crate) fn inspect_step(zones: BTreeSet<&Zone>) -> Step {
         links::INSPECT_VOLUME,
         "). Delete it manually when you are done",
     ])
-}
-
-/// For backups over an hour old, etcd-manager keeps only the first of each hour
-/// (`pkg/backupcontroller/cleanup.go`).
-fn save_newer_backup_advice() -> Text {
-    let copy = [
-        "s3",
-        "cp",
-        "--recursive",
-        "s3://STORE/BACKUP/",
-        "s3://STORE/saved-BACKUP/",
-    ];
-    text![
-        "If you may want a newer backup from STORE, copy its folder BACKUP now, because \
-         etcd-manager may delete it (",
-        links::NEWER_STORE_BACKUP,
-        "): ",
-        Shell::new(Tool::Aws, copy)
-    ]
 }
 
 fn keep_retired_volumes_step<'v>(retired: impl Iterator<Item = &'v VolumeId>) -> Option<Step> {

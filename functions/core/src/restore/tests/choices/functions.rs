@@ -207,11 +207,13 @@ impl Account {
             limit: request.limit,
             max_skew: settings().max_skew,
         };
-        let list = ListResult {
+        let mut list = ListResult {
             etcd_clusters,
-            suggestion,
             ..list_points(listing, options, now())
         };
+        if let Some(suggestion) = suggestion {
+            suggestion.add_to(&mut list);
+        }
         validate_messages(&list.suggestion);
         for status in &list.etcd_clusters {
             validate_advice(&list.warnings, &status.next_steps);

@@ -75,21 +75,25 @@ impl ClusterLifecycle {
             max_skew: settings().max_skew,
         };
         let etcd_clusters = status::list_statuses(&listing, scope, self.period, now);
-        ListResult {
-            suggestion: restore::suggest_restore(
-                &listing,
-                &etcd_clusters,
-                request,
-                restore::RegionZones {
-                    region: self.region,
-                    zones: &[],
-                },
-                &operator::settings().restore,
-                now,
-            ),
+        let suggestion = restore::suggest_restore(
+            &listing,
+            &etcd_clusters,
+            request,
+            restore::RegionZones {
+                region: self.region,
+                zones: &[],
+            },
+            &operator::settings().restore,
+            now,
+        );
+        let mut list = ListResult {
             etcd_clusters,
             ..list_points(listing, options, now)
+        };
+        if let Some(suggestion) = suggestion {
+            suggestion.add_to(&mut list);
         }
+        list
     }
 
     pub(in crate::recover::tests::life) fn invoke_verify(

@@ -1,0 +1,197 @@
+//! Follows two sections of `docs/restore.md`, and runs their AWS commands as printed. The test stands
+//! in for kops, and does what kops 1.35.1 did on simulated AWS.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use regex_lite::Regex;
+use scenarios::control_plane::STATE_BUCKET;
+use scenarios::{LocalAccount, LocalAws, clock, stack};
+use serde_json::{Value, json};
+
+use super::journey::Journey;
+use super::second_looks::backed_up_node;
+use super::test_tab::BOTH;
+use crate::etcds::CLUSTER;
+
+const MANUAL: &str = include_str!("../../../../docs/restore.md");
+const DELETION: &str = "Restore a deleted cluster";
+const UPGRADE: &str = "Roll back a failed etcd upgrade";
+const COMMAND: &str = "backups/etcd/main/control/2026-11-01T00:00:00Z-000000/_command.json";
+
+/// Returns a section's code blocks in this language.
+fn blocks(heading: &str, language: &str) -> Vec<String> {
+    let mut sections = MANUAL.split("\n## ");
+    let section = sections.find(|it| it.starts_with(heading)).unwrap();
+    let opening = format!("```{language}\n");
+    let blocks = section.split(&opening).skip(1);
+    let code = blocks.map(|rest| textwrap::dedent(rest.split("```").next().unwrap()));
+    code.collect()
+}
+
+/// Runs commands with the real AWS CLI, and returns their output. kops does nothing.
+async fn run(journey: &Journey<'_>, commands: &str) -> String {
+    let python = stack::python();
+    let tools = python.parent().unwrap().display();
+    let script = format!("PATH='{tools}':$PATH\nkops() {{ :; }}\n{commands}");
+    let output = journey.plane.cli().run_shell(&script).await;
+    assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{output:?}");
+    output.stdout
+}
+
+async fn put(journey: &Journey<'_>, file: &str, content: &str) {
+    clock::skip(Duration::from_secs(1));
+    journey
+        .plane
+        .state
+        .put(&format!("{CLUSTER}/{file}"), content)
+        .await;
+}
+
+async fn files(journey: &Journey<'_>) -> BTreeMap<String, Vec<u8>> {
+    let bucket = &journey.plane.state;
+    let mut files = BTreeMap::new();
+    for key in bucket.keys().await {
+        files.insert(key.clone(), bucket.get(&key).await.unwrap());
+    }
+    files
+}
+
+/// Deletes what `kops delete cluster` does (`DeleteAllClusterState` in `vfsclientset/clientset.go`).
+async fn delete_cluster(journey: &mut Journey<'_>) {
+    journey.stop_nodes().await;
+    journey
+        .plane
+        .change_groups("master-", json!({"is_gone": true}))
+        .await;
+    for etcd in BOTH {
+        journey.plane.destroy_volumes(etcd, &["a"]).await;
+    }
+    let bucket = &journey.plane.state;
+    for key in bucket
+        .keys()
+        .await
+        .iter()
+        .filter(|it| it.starts_with(&format!("{CLUSTER}/")))
+    {
+        bucket.delete(key).await;
+    }
+}
+
+/// Restores with the section's event, and starts the nodes with the response's commands.
+async fn restore_and_start(
+    journey: &mut Journey<'_>,
+    account: &LocalAccount,
+    heading: &str,
+    at: &str,
+) {
+    let mut event: Value = serde_json::from_str(&blocks(heading, "json").pop().unwrap()).unwrap();
+    event["at"] = json!(at);
+    let planned = journey.send("plan", &event).await;
+    let applied = journey.follow(&planned).await;
+
+    let steps = applied["next_steps"].to_string();
+    let start = Regex::new("aws autoscaling [^`]*").unwrap().find(&steps);
+    run(journey, start.expect(&steps).as_str()).await;
+
+    journey.wait_for_attachments().await;
+    let mut attached = account.volumes().await;
+    attached.retain(|volume| volume.instance.is_some() && volume.snapshot.is_some());
+    assert_eq!(attached.len(), BOTH.len());
+}
+
+#[tokio::test]
+async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let versioning = "aws s3api put-bucket-versioning --versioning-configuration Status=Enabled";
+    run(&journey, &format!("{versioning} --bucket {STATE_BUCKET}")).await;
+    put(&journey, "config", "first spec").await;
+    put(&journey, "config", "last spec").await;
+    put(
+        &journey,
+        "pki/private/kubernetes-ca/keyset.yaml",
+        "original CA",
+    )
+    .await;
+    journey
+        .plane
+        .state
+        .put(&format!("{CLUSTER}.au/config"), "neighbor")
+        .await;
+    for file in [COMMAND, "instancegroup/removed"] {
+        put(&journey, file, "{}").await;
+        clock::skip(Duration::from_secs(1));
+        journey
+            .plane
+            .state
+            .delete(&format!("{CLUSTER}/{file}"))
+            .await;
+    }
+    let expected = files(&journey).await;
+    put(&journey, &COMMAND.replace("11-01", "11-02"), "pending").await;
+    clock::skip(Duration::from_mins(10));
+    delete_cluster(&mut journey).await;
+    clock::skip(Duration::from_mins(10));
+    for file in [
+        "config",
+        "pki/private/kubernetes-ca/keyset.yaml",
+        "instancegroup/added",
+    ] {
+        put(&journey, file, "recreated").await;
+    }
+
+    let [find, list, copy, ..] = &blocks(DELETION, "sh")[..] else {
+        panic!("the section should begin with three blocks");
+    };
+    let deleted_at = run(&journey, find).await;
+    let list = list.replacen("DELETED_AT=", &format!("DELETED_AT={deleted_at}"), 1);
+    run(&journey, &format!("{find}{list}{copy}")).await;
+
+    assert_eq!(files(&journey).await, expected);
+    journey.plane.kops_update().await;
+    let zone = &journey.plane.kops.get("main", "a").zone;
+    let stopped = json!({"zones": [zone], "min": 0, "max": 0, "desired": 0});
+    journey
+        .plane
+        .add_group("master-a.masters", &["k8s.io/role/master"], stopped)
+        .await;
+    restore_and_start(&mut journey, &account, DELETION, deleted_at.trim()).await;
+}
+
+#[tokio::test]
+async fn restore_without_groups_links_to_the_section_and_resizes_no_group() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    delete_cluster(&mut journey).await;
+    journey.note("The groups, the volumes and the store are deleted.");
+
+    let status = journey.send("plan", &json!({})).await;
+    let planned = journey.follow(&status).await;
+    let applied = journey.follow(&planned).await;
+
+    let [before, after] = [planned, applied].map(|it| it["next_steps"].to_string());
+    assert!(before.contains("#restore-a-deleted-cluster"), "{before}");
+    assert!(!after.contains("aws autoscaling"), "{after}");
+    insta::assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn failed_upgrade_is_rolled_back_on_groups_without_room() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let at = clock::now().to_string();
+    journey.stop_nodes().await;
+    journey
+        .plane
+        .change_groups("master-", json!({"max": 0}))
+        .await;
+    let node_config = "igconfig/control-plane/master-a/nodeupconfig.yaml";
+    put(&journey, node_config, "KubernetesVersion: 1.33.5\n").await;
+
+    let versions = run(&journey, &blocks(UPGRADE, "sh").concat()).await;
+
+    assert_eq!(versions.matches("etcdVersion").count(), BOTH.len());
+    assert!(versions.contains("1.33.5"), "{versions}");
+    restore_and_start(&mut journey, &account, UPGRADE, &at).await;
+}

@@ -1,0 +1,102 @@
+//! Journeys in which the operator comes late, or takes the steps in another order.
+
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use scenarios::dashboard::Dashboard;
+use scenarios::{LocalAws, clock};
+use serde_json::json;
+
+use super::second_looks::backed_up_node;
+use super::test_tab::{BOTH, three_nodes};
+use crate::etcds::CLUSTER;
+use crate::lambda_console::operator::summary;
+
+#[tokio::test]
+async fn question_about_survivors_follows_the_headline() {
+    let account = LocalAws::account();
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
+    for etcd in BOTH {
+        journey.plane.destroy_volumes(etcd, &["a", "b"]).await;
+    }
+    journey.note("Only member c still has its volumes.");
+
+    journey.send("plan", &json!({})).await;
+    let dashboard = Dashboard::start(&account).await;
+    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main,events"});
+    let question = dashboard.invoke("plan", &event).await;
+    journey.show("plan on the dashboard", question).await;
+
+    assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn plan_of_an_old_point_names_the_store_unless_a_time_was_asked_for() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let at = clock::now().to_string();
+    for etcd in BOTH {
+        journey.plane.destroy_volumes(etcd, &["a"]).await;
+    }
+    let names_store = |plan: &_| summary(plan).contains("#if-etcd-manager-has-a-newer-backup");
+    let newest = journey.send("plan", &json!({})).await["plan"].take();
+    assert!(!names_store(&journey.send("plan", &newest).await));
+
+    clock::skip(Duration::from_hours(72));
+
+    let timed = json!({"cluster": CLUSTER, "etcd_cluster": "main,events", "at": at});
+    let (late, timed) = (
+        journey.send("plan", &newest).await,
+        journey.send("plan", &timed).await,
+    );
+    assert!(
+        names_store(&late) && !names_store(&timed),
+        "{}",
+        journey.transcript()
+    );
+}
+
+#[tokio::test]
+async fn status_after_an_apply_with_running_nodes() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    for etcd in BOTH {
+        journey.plane.destroy_volumes(etcd, &["a"]).await;
+    }
+    let dashboard = Dashboard::start(&account).await;
+    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main,events"});
+    let plan = dashboard.invoke("plan", &event).await;
+    dashboard.click(&plan, "Apply this plan").await;
+    journey.note("The operator has applied a restore without stopping the node, and reloads.");
+
+    let page = dashboard.open(CLUSTER, "main").await;
+    journey.show("open main", page).await;
+
+    assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn point_is_planned_again_after_the_nodes_were_stopped() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let dashboard = Dashboard::start(&account).await;
+    let main = dashboard.open(CLUSTER, "main").await;
+    let point = main
+        .buttons()
+        .into_iter()
+        .find(|it| it.label.ends_with(" UTC"));
+    let point = dashboard.click(&main, &point.unwrap().label).await;
+    let plan = dashboard.click(&point, "Plan a manual restore").await;
+    journey.note("The operator has planned a restore from a point's page.");
+    journey.stop_nodes().await;
+
+    let question = journey.click(&dashboard, &plan, "Plan again").await;
+
+    let rollback = question.button_starting_with("Plan a rollback").unwrap();
+    let plan = dashboard.click(&question, &rollback.label).await;
+    dashboard.click(&plan, "Apply this plan").await;
+    let mut volumes = account.volumes().await.into_iter();
+    assert!(volumes.any(|volume| volume.snapshot.is_some()));
+    assert_snapshot!(journey.transcript());
+}
