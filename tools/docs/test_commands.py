@@ -27,10 +27,10 @@ OWN = {
     "cloudformation deploy": {"--capabilities", "--parameter-overrides", "--s3-bucket", "--stack-name", "--tags", "--template-file"},
     "configure export-credentials": {"--format", "--profile"},
     "ec2 wait": {"--instance-ids"},
-    "s3 cp": {"--exclude", "--recursive"},
+    "s3 cp": {"--exclude", "--quiet", "--recursive"},
     "s3 ls": {"--recursive"},
     "s3 mb": set(),
-    "s3 rm": set(),
+    "s3 rm": {"--quiet", "--recursive"},
     "s3 sync": set(),
 }
 
@@ -38,7 +38,8 @@ OWN = {
 OTHERS = set(
     """
     awk basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server
-    mount nsenter openssl pgrep pip ps python3 resize2fs rustup sha256sum sleep snapshot_ids sort tail tar tee terraform xxd
+    mount nsenter openssl pgrep pip ps python3 resize2fs rm rustup sha256sum sleep snapshot_ids sort tail tar tee terraform
+    xargs xxd
     """.split()
 )
 

@@ -14,7 +14,7 @@ TESTS = matching(r"(functions|tests|tools)/.*\.rs|.*\.toml")
 OF_OTHERS = set(
     """
     CERT COMPLIANCE GOVERNANCE EBS:SnapshotUsage ETCD_INITIAL_CLUSTER_STATE ETCD_MAX_WALS ListChangedBlocks
-    UsePreviousValue manager.env
+    UsePreviousValue manager.env EBS_VOLUME Keypair kubernetesVersion
     backupStore configBase discoveryStore etcdClusters[].image unstarted
     aws:PrincipalOrgID cloudLabels cluster-admin defrag encryptionconfig gh lambda:GetFunctionConfiguration lambda:InvokeFunction lambda:ListFunctions
     ec2:RunInstances lambda:PutFunctionEventInvokeConfig

@@ -272,7 +272,7 @@ async fn rollback_to_larger_volumes_sets_their_size_in_the_spec() {
         resize(25).await;
 
         let responses = if uses_recover {
-            vec![shell.run_json("recover --replace --yes").await]
+            vec![crate::recover::assert_recover_succeeds(&shell, "--replace", "recovered").await]
         } else {
             super::zones::scale_groups(&plane, 0).await;
             let LambdaConsole { plan, restore, .. } = LambdaConsole::start(&account).await;

@@ -10,7 +10,9 @@ use crate::model::ec2::ids::Zone;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::members::MembershipHealth;
 use crate::model::restores::closing_steps::recently_restored;
-use crate::model::restores::node_steps::{start_nodes_step, stopped_groups};
+use crate::model::restores::node_steps::{
+    start_nodes_step, stopped_groups, with_missing_groups_advice,
+};
 use crate::model::snapshot::Snapshot;
 use crate::model::store::before_start::prepare_store_step;
 
@@ -47,11 +49,17 @@ impl Restart {
         let store = prepare_store_step(cluster, own.layout, &copied, &local);
         let groups = own.signals.groups.unwrap_or_default();
         let stopped = stopped_groups(groups, cluster, &zones_with_volumes(own));
-        let start = start_nodes_step(
+        let mut start = start_nodes_step(
             "Start the control-plane nodes together",
             &stopped,
             Vec::new(),
         );
+        // A list reads the groups only while a volume is detached.
+        let lacks_groups =
+            !own.detached().is_empty() && !groups.iter().any(|it| it.is_control_plane(cluster));
+        if lacks_groups && !local.is_empty() {
+            start = with_missing_groups_advice(start);
+        }
         Self {
             steps: store.into_iter().chain([start]).collect(),
             is_stopped: !stopped.is_empty(),

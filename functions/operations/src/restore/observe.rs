@@ -94,16 +94,9 @@ pub(crate) async fn add_node_health(
     }
 }
 
-/// Lists the groups for the step that starts the nodes after a first stage. Without them, that step
-/// names the groups of the last nodes.
-pub(crate) async fn groups_to_start(
-    auto_scaling: &AutoScalingClient,
-    request: &RestoreRequest,
-) -> Option<Vec<ScalingGroup>> {
-    let is_first_stage = request.apply.as_ref().is_some_and(|apply| apply.stage == 1);
-    if !is_first_stage || !request.cut_over {
-        return None;
-    }
+/// Lists the groups for the step that starts the nodes. Without them, that step names the groups of
+/// the last nodes.
+pub(crate) async fn groups_to_start(auto_scaling: &AutoScalingClient) -> Option<Vec<ScalingGroup>> {
     Box::pin(list_groups(auto_scaling)).await.ok()
 }
 

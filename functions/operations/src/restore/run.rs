@@ -205,7 +205,14 @@ impl RestoreRunner<'_> {
         let requests = || parts.iter().map(|part| &part.request);
         let observe = |request| Box::pin(observe::for_restore(ec2, request, settings));
         let auto_scaling = &self.restore.auto_scaling;
-        let groups = async { Ok(observe::groups_to_start(auto_scaling, &parts[0].request).await) };
+        let starts_nodes =
+            requests().any(|it| it.cut_over && it.apply.is_some() && !it.is_later_stage());
+        let groups = async {
+            if starts_nodes {
+                return Ok(observe::groups_to_start(auto_scaling).await);
+            }
+            Ok(None)
+        };
         let (mut observed, groups) = tokio::try_join!(
             self.with_deadline(try_join_all(requests().map(observe))),
             groups
@@ -326,7 +333,14 @@ impl RestoreRunner<'_> {
     ) -> Result<Result<PlanWithVolumes<UndoPlan>, restore::RefusedUndo>, OperationError> {
         let mut backoff = PollBackoff::for_volumes();
         loop {
-            let observed = observe::for_undo(&self.restore.ec2, request).await?;
+            let (observed, groups) = tokio::join!(
+                Box::pin(observe::for_undo(&self.restore.ec2, request)),
+                observe::groups_to_start(&self.restore.auto_scaling)
+            );
+            let observed = RestoreObservation {
+                groups,
+                ..observed?
+            };
             let plan = restore::plan_undo(&observed, request);
             let volumes = observed.volumes;
             let is_listed = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id);

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use regex_lite::Regex;
+use scenarios::cli::CommandOutput;
 use scenarios::control_plane::STATE_BUCKET;
 use scenarios::{LocalAccount, LocalAws, clock, stack};
 use serde_json::{Value, json};
@@ -29,14 +30,28 @@ fn blocks(heading: &str, language: &str) -> Vec<String> {
     code.collect()
 }
 
-/// Runs commands with the real AWS CLI, and returns their output. kops does nothing.
-async fn run(journey: &Journey<'_>, commands: &str) -> String {
+/// Runs commands with the real AWS CLI. kops does nothing.
+async fn try_run(journey: &Journey<'_>, commands: &str) -> CommandOutput {
     let python = stack::python();
     let tools = python.parent().unwrap().display();
     let script = format!("PATH='{tools}':$PATH\nkops() {{ :; }}\n{commands}");
-    let output = journey.plane.cli().run_shell(&script).await;
+    journey.plane.cli().run_shell(&script).await
+}
+
+/// Runs commands that must succeed, and returns their output.
+async fn run(journey: &Journey<'_>, commands: &str) -> String {
+    let output = try_run(journey, commands).await;
     assert_eq!((output.code, output.stderr.as_str()), (0, ""), "{output:?}");
     output.stdout
+}
+
+/// Returns the commands that find the deletion, and those that go on to copy the files back.
+fn copy_back_commands(deleted_at: &str) -> (String, String) {
+    let [find, list, copy, ..] = &blocks(DELETION, "sh")[..] else {
+        panic!("the section should begin with three blocks");
+    };
+    let list = list.replacen("''", &format!("'{}'", deleted_at.trim()), 1);
+    (find.clone(), format!("{find}{list}{copy}"))
 }
 
 async fn put(journey: &Journey<'_>, file: &str, content: &str) {
@@ -84,20 +99,25 @@ async fn restore_and_start(
     account: &LocalAccount,
     heading: &str,
     at: &str,
-) {
+) -> Value {
     let mut event: Value = serde_json::from_str(&blocks(heading, "json").pop().unwrap()).unwrap();
     event["at"] = json!(at);
     let planned = journey.send("plan", &event).await;
     let applied = journey.follow(&planned).await;
 
-    let steps = applied["next_steps"].to_string();
-    let start = Regex::new("aws autoscaling [^`]*").unwrap().find(&steps);
-    run(journey, start.expect(&steps).as_str()).await;
+    start_nodes(journey, &applied).await;
 
-    journey.wait_for_attachments().await;
     let mut attached = account.volumes().await;
     attached.retain(|volume| volume.instance.is_some() && volume.snapshot.is_some());
     assert_eq!(attached.len(), BOTH.len());
+    applied
+}
+
+async fn start_nodes(journey: &Journey<'_>, response: &Value) {
+    let steps = response["next_steps"].to_string();
+    let start = Regex::new("aws autoscaling [^`]*").unwrap().find(&steps);
+    run(journey, start.expect(&steps).as_str()).await;
+    journey.wait_for_attachments().await;
 }
 
 #[tokio::test]
@@ -141,13 +161,12 @@ async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
         put(&journey, file, "recreated").await;
     }
 
-    let [find, list, copy, ..] = &blocks(DELETION, "sh")[..] else {
-        panic!("the section should begin with three blocks");
-    };
-    let deleted_at = run(&journey, find).await;
-    let list = list.replacen("DELETED_AT=", &format!("DELETED_AT={deleted_at}"), 1);
-    run(&journey, &format!("{find}{list}{copy}")).await;
+    let (find, _) = copy_back_commands("");
+    let deleted_at = run(&journey, &find).await;
+    run(&journey, &copy_back_commands(&deleted_at).1).await;
 
+    // An operator who starts again must still find the original deletion first.
+    assert!(run(&journey, &find).await.starts_with(&deleted_at));
     assert_eq!(files(&journey).await, expected);
     journey.plane.kops_update().await;
     let zone = &journey.plane.kops.get("main", "a").zone;
@@ -157,6 +176,19 @@ async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
         .add_group("master-a.masters", &["k8s.io/role/master"], stopped)
         .await;
     restore_and_start(&mut journey, &account, DELETION, deleted_at.trim()).await;
+}
+
+#[tokio::test]
+async fn commands_leave_an_unversioned_store_alone() {
+    let account = LocalAws::account();
+    let journey = backed_up_node(&account).await;
+    put(&journey, "config", "recreated").await;
+    let expected = files(&journey).await;
+
+    let output = try_run(&journey, &copy_back_commands("2099-01-01T00:00").1).await;
+
+    assert_ne!(output.code, 0);
+    assert_eq!(files(&journey).await, expected);
 }
 
 #[tokio::test]
@@ -174,6 +206,8 @@ async fn restore_without_groups_links_to_the_section_and_resizes_no_group() {
     assert!(before.contains("#restore-a-deleted-cluster"), "{before}");
     assert!(!after.contains("aws autoscaling"), "{after}");
     insta::assert_snapshot!(journey.transcript());
+    let status = journey.send("plan", &json!({})).await["etcd_clusters"].to_string();
+    assert!(status.contains("#restore-a-deleted-cluster"), "{status}");
 }
 
 #[tokio::test]
@@ -189,9 +223,21 @@ async fn failed_upgrade_is_rolled_back_on_groups_without_room() {
     let node_config = "igconfig/control-plane/master-a/nodeupconfig.yaml";
     put(&journey, node_config, "KubernetesVersion: 1.33.5\n").await;
 
-    let versions = run(&journey, &blocks(UPGRADE, "sh").concat()).await;
+    let [revert, check, resize] = &blocks(UPGRADE, "sh")[..] else {
+        panic!("the section should have three blocks");
+    };
+    let versions = run(&journey, &format!("{resize}{revert}{check}")).await;
 
     assert_eq!(versions.matches("etcdVersion").count(), BOTH.len());
     assert!(versions.contains("1.33.5"), "{versions}");
-    restore_and_start(&mut journey, &account, UPGRADE, &at).await;
+    let restored = restore_and_start(&mut journey, &account, UPGRADE, &at).await;
+
+    // The way back to the upgraded data.
+    journey.stop_nodes().await;
+    journey
+        .plane
+        .change_groups("master-", json!({"max": 0}))
+        .await;
+    let undone = journey.send("restore", &restored["undo"]).await;
+    start_nodes(&journey, &undone).await;
 }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Shell, Step, Text};
-use etcd_backup_contract::text;
+use etcd_backup_contract::{links, text};
 
 use crate::model::ec2::ids::{Cluster, Zone};
 use crate::model::groups::ScalingGroup;
@@ -46,4 +46,14 @@ pub(crate) fn start_nodes_step(
     Step::new(what.and(is_zero_in_spec.then_some(
         "If the cluster spec has these groups at 0, put their sizes back before kops runs again",
     )))
+}
+
+/// Adds what to do after a restore that has no groups to start. kops would start nodes on any store,
+/// and tag a second stage too early, so it must create the groups first.
+pub(crate) fn with_missing_groups_advice(start: Step) -> Step {
+    Step::new(text![
+        start.what,
+        ". If kops must create their groups, undo the restore instead, and follow ",
+        links::DELETED_CLUSTER
+    ])
 }

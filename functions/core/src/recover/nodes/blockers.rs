@@ -86,12 +86,12 @@ impl ControlPlaneView<'_> {
             return None;
         }
         let zones = join(members_by_zone.into_keys());
-        Some(text![
+        let message = text![
             "the kops Auto Scaling groups do not launch a control-plane node for every member in \
-             {zones}. The groups are gone (",
-            links::DELETED_CLUSTER,
-            ") or in other zones, or Spotinst manages the nodes"
-        ])
+             {zones}. The groups are gone or in other zones, or Spotinst manages the nodes"
+        ];
+        let create = text!["To let kops create them, follow ", links::DELETED_CLUSTER];
+        Some(message.and(self.etcd_groups().next().is_none().then_some(create)))
     }
 
     /// Returns how many etcd nodes will start in a zone. A group whose original size was 0 starts

@@ -83,7 +83,7 @@ impl RestoreRequest {
     }
 
     /// Whether the first stage is already done.
-    pub(crate) fn is_later_stage(&self) -> bool {
+    pub fn is_later_stage(&self) -> bool {
         self.apply.as_ref().is_some_and(ApplyParams::is_later_stage)
     }
 }

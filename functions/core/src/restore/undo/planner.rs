@@ -68,12 +68,17 @@ pub fn plan_undo(
 
     warnings.extend(undo_warnings(etcd_cluster, &members, observed));
     let health = assess(observed, etcd_cluster);
+    let mut nodes = AffectedNodes::all(observed, &[]);
+    if let Some(groups) = &observed.groups {
+        let zones = members.iter().filter_map(|it| it.zones().next()).collect();
+        nodes.add_groups(groups, &etcd_cluster.cluster, &zones);
+    }
     Ok(UndoPlan {
         layout: health.layout,
         etcdctl: health.etcdctl,
         lost_others: lost_others(observed, etcd_cluster),
         etcd_cluster: etcd_cluster.clone(),
-        nodes: AffectedNodes::all(observed, &[]),
+        nodes,
         may_start_empty: describe_empty_etcd(observed, &members),
         other_parts: other_parts(observed, etcd_cluster, &members),
         members,

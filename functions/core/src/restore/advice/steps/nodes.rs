@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Shell, Step, Text, Tool, join};
-use etcd_backup_contract::{links, text};
+use etcd_backup_contract::text;
 
 use crate::model::ec2::ids::{Cluster, InstanceId, Zone};
 use crate::model::ec2::volume::Volume;
@@ -41,9 +41,9 @@ impl AffectedNodes {
         }
     }
 
-    /// Adds the listed groups, for new volumes in these zones. EC2 lists a terminated node for only
+    /// Adds the listed groups, for volumes in these zones. EC2 lists a terminated node for only
     /// an hour, but does so even if its group is gone.
-    pub(super) fn add_groups(
+    pub(crate) fn add_groups(
         &mut self,
         listed: &[ScalingGroup],
         cluster: &Cluster,
@@ -170,16 +170,6 @@ impl AffectedNodes {
         outside.start_step(&format!(
             "Start the control-plane nodes outside {zones} together"
         ))
-    }
-
-    /// kops must create the groups before the restore, because it would start nodes on any store.
-    pub(super) fn start_without_groups_step(&self) -> Step {
-        let step = self.start_all_step();
-        Step::new(text![
-            step.what,
-            ". If kops must create their groups, undo the restore instead, and follow ",
-            links::DELETED_CLUSTER
-        ])
     }
 
     fn start_step(&self, instruction: &str) -> Step {

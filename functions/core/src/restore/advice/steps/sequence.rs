@@ -17,6 +17,7 @@ use crate::model::restores::checks::{StartedMembers, check_etcd, check_members};
 use crate::model::restores::closing_steps::{
     remove_leases_step, replace_nodes_step, restart_external_clients_step, resume_kops_step,
 };
+use crate::model::restores::node_steps::with_missing_groups_advice;
 use crate::model::store::before_start::prepare_store_step;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
 
@@ -184,7 +185,7 @@ impl<'a> Cutover<'a> {
         } else if self.copied_from().is_some() {
             failover::start_nodes_step()
         } else if self.lacks_groups() {
-            self.nodes().start_without_groups_step()
+            with_missing_groups_advice(self.nodes().start_all_step())
         } else if self.facts().any(|part| part.member_count > 1) {
             self.nodes().start_all_step()
         } else {
