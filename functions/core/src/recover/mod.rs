@@ -7,8 +7,9 @@
 //! resume after any call. If a run has to give up, [`next_abort_action`] returns the actions that
 //! bring the nodes back.
 
-// The observed state, and the actions returned to the executor.
+// The job, the observed state, and the actions returned to the executor.
 mod action;
+mod job;
 mod observed;
 
 // The resources and checks that a recovery works with.
@@ -41,6 +42,7 @@ pub use action::{AwsCall, CreateSnapshotParams, PhaseAction, RecoveryAction, Rec
 pub use etcd_backup_contract::recover::{
     Change, EtcdClusterReport, GroupReport, Outcome, Recover, Response, Way,
 };
+pub use job::{AbortState, CurrentPhase, HELP_DELAY, RecoveryJob};
 pub use observed::client_tokens::SentTokens;
 pub use observed::instances::{Instance, InstanceState};
 pub use observed::stores::{StoreControlFiles, StoreSpec};
@@ -55,7 +57,6 @@ pub use report::planned::credential_expiry_warning;
 pub use report::response::{empty_response, refused_response};
 pub use report::stopped::{StopReason, stopped_response};
 pub use run::abort::next_abort_action;
-pub use run::job::{AbortState, CurrentPhase, HELP_DELAY, RecoveryJob};
 pub use run::next::next_action;
 pub use survivors::inspection::{
     UnverifiedSurvivors, all as survivor_temp_snapshots, await_survivor_snapshots,

@@ -20,6 +20,7 @@ mod comparison;
 mod dependencies;
 mod execution;
 mod last_change;
+mod later_deletion;
 mod outcome;
 mod plan;
 mod planning;

@@ -12,7 +12,7 @@ use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
 
-use super::planning::after_snapshot::LaterDeletion;
+use super::later_deletion::LaterDeletion;
 use crate::kinds::identity::ObjectIdentity;
 use crate::timeline::{ChurnDetector, Incident, IncidentScope, LaterChange, Timeline};
 

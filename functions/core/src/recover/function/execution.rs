@@ -8,12 +8,12 @@ use jiff::{SignedDuration, Timestamp};
 use crate::model::recovery::record::Milestone;
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::action::RecoveryPhase;
+use crate::recover::job::RecoveryJob;
 use crate::recover::observed::instances::InstanceState;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::report::finished::finished_response;
 use crate::recover::report::response::{empty_response, record_response};
 use crate::recover::report::stopped::{StopReason, stopped_response};
-use crate::recover::run::job::RecoveryJob;
 use crate::recover::run::next::{find_equivalent_recovery, phase};
 
 /// How long after an undo a recovery step may still be racing with it. A step that had not seen the

@@ -6,8 +6,8 @@ use super::evidence::{Check, Sampler};
 use super::plan::ReplacementPlan;
 use crate::model::ec2::volume::Volume;
 use crate::recover::action::RecoveryPhase;
+use crate::recover::job::RecoveryJob;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
-use crate::recover::run::job::RecoveryJob;
 
 #[derive(Clone, Copy)]
 pub(super) struct ReplacementRun<'a> {

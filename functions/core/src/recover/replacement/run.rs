@@ -17,9 +17,9 @@ use crate::model::restore_tags::retirement::TagChange;
 use crate::recover::action::{
     AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
+use crate::recover::job::{PHASE_TIMEOUT, RecoveryJob};
 use crate::recover::observed::client_tokens::{MAX_TOKENS, TokenChoice};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
-use crate::recover::run::job::{PHASE_TIMEOUT, RecoveryJob};
 
 /// How long a change may be retried. It is short, because the check that allowed it gets older.
 const CHANGE_TIMEOUT: SignedDuration = SignedDuration::from_mins(3);

@@ -10,9 +10,9 @@ use super::response::record_response;
 use super::undo_limits;
 use crate::model::ec2::commands;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
+use crate::recover::job::PHASE_TIMEOUT;
 use crate::recover::nodes::ControlPlaneView;
 use crate::recover::observed::ObservedCluster;
-use crate::recover::run::job::PHASE_TIMEOUT;
 use crate::recover::stores::VersionChecker;
 
 /// The effect of a run's remaining steps on the control-plane nodes.

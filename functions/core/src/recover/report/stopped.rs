@@ -8,9 +8,9 @@ use jiff::Timestamp;
 use super::response::{empty_response, record_response};
 use super::{follow_up, next_steps, node_status};
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
+use crate::recover::job::RecoveryJob;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::run::context::RecoveryContext;
-use crate::recover::run::job::RecoveryJob;
 
 /// Why a run has stopped.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -9,7 +9,6 @@ use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::context::RecoveryContext;
-use super::job::RecoveryJob;
 use super::next::{apply_phase_timeout, run_steps};
 use super::start_undo::{UndoInitiator, start_undo};
 use crate::model::ec2::ids::EtcdCluster;
@@ -18,6 +17,7 @@ use crate::model::recovery::consistency::RecordConflict;
 use crate::model::recovery::history;
 use crate::model::recovery::record::{Milestone, RecoveryRecord, SECOND_STAGE};
 use crate::recover::action::{PhaseAction, RecoveryAction, RecoveryPhase, StepStatus};
+use crate::recover::job::RecoveryJob;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::temp_snapshots;
 

@@ -3,10 +3,10 @@
 use etcd_backup_contract::error::Refusal;
 use jiff::Timestamp;
 
-use super::job::RecoveryJob;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::recover::action::{AwsCall, RecoveryAction, StepStatus};
 use crate::recover::health::HealthWatcher;
+use crate::recover::job::RecoveryJob;
 use crate::recover::nodes::ControlPlaneView;
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::stores::{self, VersionChecker};

@@ -9,7 +9,6 @@ pub(super) mod context;
 mod damaged;
 mod forward;
 mod health_check;
-pub(super) mod job;
 pub(super) mod next;
 mod start_undo;
 mod undo;

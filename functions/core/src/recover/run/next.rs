@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use super::context::RecoveryContext;
 use super::forward::advance_recovery;
 use super::health_check::confirm_health;
-use super::job::{PHASE_TIMEOUT, RecoveryJob};
 use super::start_undo::{UndoInitiator, start_undo};
 use super::undo::advance_undo;
 use crate::model::ec2::ids::SnapshotId;
@@ -19,6 +18,7 @@ use crate::model::restore_tags::id::RestoreId;
 use crate::recover::action::{
     AwsCall, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, require_calls,
 };
+use crate::recover::job::{PHASE_TIMEOUT, RecoveryJob};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::survivors::inspection;
 use crate::recover::temp_snapshots;

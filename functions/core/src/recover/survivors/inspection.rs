@@ -15,10 +15,10 @@ use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::recover::action::{
     CreateSnapshotParams, PhaseAction, RecoveryAction, RecoveryPhase, StepStatus, try_snapshots,
 };
+use crate::recover::job::{CurrentPhase, PHASE_TIMEOUT, RecoveryJob};
 use crate::recover::observed::{ObservedCluster, RecoverySettings};
 use crate::recover::points::PointCatalog;
 use crate::recover::rollback::rollback_command;
-use crate::recover::run::job::{CurrentPhase, PHASE_TIMEOUT, RecoveryJob};
 use crate::recover::temp_snapshots::{self, MAX_RECORD_CLOCK_SKEW};
 
 const DESCRIPTION: &str = "etcd-volume-backup probe=survivor";

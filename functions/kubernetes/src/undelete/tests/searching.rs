@@ -5,7 +5,7 @@ use super::select_test_namespace;
 use super::simulation::{UndeleteSimulation, object_with_value, revisions_between};
 use crate::ObjectFilter;
 use crate::timeline::IncidentScope;
-use crate::undelete::planning::after_snapshot::LaterDeletion;
+use crate::undelete::later_deletion::LaterDeletion;
 use crate::undelete::{
     ClusterComparison, HistoryBoundary, IncidentSearch, SearchStep, UndeleteTarget,
 };
