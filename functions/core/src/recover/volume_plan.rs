@@ -23,7 +23,7 @@ use crate::model::restore_tags::retirement::{self, TagChange, placeholder_volume
 use crate::model::settings::RestoreSettings;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::volume_plan::changed_members::ChangedMembers;
-use crate::model::volume_plan::current_settings::{CurrentVolume, keep_key};
+use crate::model::volume_plan::current_settings::{CurrentVolume, add_current_key};
 use crate::model::volume_plan::encryption::EbsDefaultEncryption;
 use crate::model::volume_plan::member_plan::{
     MemberRestorePlan, MemberRestorePlans, RetireOnlyPlan,
@@ -159,7 +159,7 @@ impl RecoveryVolumePlanner<'_> {
         let mut overrides =
             VolumeOverrides::default().with_key_field(self.kms_key.map(str::to_owned));
         // A key on which the members differ gets a warning from `encryption_changes`.
-        keep_key(&mut overrides, &current, self.encryption);
+        add_current_key(&mut overrides, &current, self.encryption);
         if let Some(enlargement) = size_increase_if_full(sources, self.volumes) {
             overrides.size = Some(enlargement.size_gib);
             warnings.push(enlargement.warning);

@@ -227,7 +227,8 @@ fn steps_before_start(
     if !report.need.is_urgent() {
         return restart.steps.clone();
     }
-    // The repair has the commands. It lacks the check only for old volumes that need more than nodes.
+    // The repair's steps already start the nodes. They also check the store, except for old volumes
+    // that need more than their nodes.
     if restart.is_sufficient || diagnosis.nodes.has_detached_restored_volume() {
         return Vec::new();
     }

@@ -53,9 +53,9 @@ impl RestoreSources<'_> {
     }
 }
 
-/// Adds the key with which all members are encrypted, unless the operator chose the encryption or
-/// the snapshots have that key.
-pub(crate) fn keep_key(
+/// Adds the members' current key to `overrides`, unless the operator chose the encryption or the
+/// snapshots already have that key. Returns the mismatch if the members' keys differ.
+pub(crate) fn add_current_key(
     overrides: &mut VolumeOverrides,
     members: &[CurrentVolume<'_>],
     default: Option<&EbsDefaultEncryption>,
@@ -96,7 +96,7 @@ pub(crate) fn keep_key(
 
 /// Adds the size, type and performance that all members have raised or changed since their
 /// snapshots, unless the operator chose them.
-pub(crate) fn keep_capacity(
+pub(crate) fn add_current_capacity(
     overrides: &mut VolumeOverrides,
     members: &[CurrentVolume<'_>],
 ) -> Vec<UnmatchedSetting> {

@@ -257,12 +257,12 @@ fn new_etcd_warning(situation: &Situation<'_>, slot: Slot) -> Option<Warning> {
     (!branch.continuity(slot).is_wanted()).then(|| id.warning(WarningType::DataReplaced, message))
 }
 
-/// Says if the last restore's volumes were lost before any backup. Only they recorded which point
-/// it restored.
+/// Returns a warning if the last restore's volumes were lost before their first backup. Nothing
+/// else recorded which point was restored.
 fn describe_lost_restore(situation: &Situation<'_>) -> Option<Text> {
     let (own, volumes) = (&situation.evidence.own, &situation.observed.volumes);
     let id = &own.health.etcd_cluster;
-    // Old volumes that have returned may be older than every point.
+    // A volume that was created blank and has no backup may hold anything, even if it is old.
     let has_known_data = own.health.member_list.volumes.iter().any(|(_, volume)| {
         let mut backups = own.points.iter().flat_map(|point| &point.snapshots);
         !volume.was_created_blank() || backups.any(|backup| backup.volume.id == volume.id)

@@ -87,22 +87,23 @@ pub(super) fn suggest(
         None => resolve_refusals(refusals, situation, selection)
             .map(Suggestion::from)
             .or_else(|| move_together(refusals))
-            .or_else(|| add_lost_others(refusals, situation, others)),
+            .or_else(|| offer_joint_restore(refusals, situation, others)),
     }
 }
 
-/// A request that names no etcd cluster is for all that need a restore.
-fn add_lost_others(
+/// Offers to restore `main` together with the others that need it, if the request names no etcd cluster.
+fn offer_joint_restore(
     refusals: &[Refusal],
     situation: &Situation<'_>,
     others: &OtherEtcdClusters,
 ) -> Option<Suggestion> {
     let id = &situation.diagnosis.as_ref()?.health.etcd_cluster;
-    let is_sound = refusals
+    let only_needs_stopped_nodes = refusals
         .iter()
         .all(|it| it.kind == RefusalKind::VolumeAttached);
-    let can_join =
-        situation.request.is_main_implied && is_sound && !others.joining().offers.is_empty();
+    let can_join = situation.request.is_main_implied
+        && only_needs_stopped_nodes
+        && !others.joining().offers.is_empty();
     can_join.then(|| Offer::new(id, situation.resolved.plan()).into())
 }
 

@@ -4,7 +4,7 @@
 use etcd_backup_contract::warning::Warning;
 
 use crate::model::volume_plan::current_settings::{
-    CurrentVolume, UnmatchedSetting, keep_capacity, keep_key,
+    CurrentVolume, UnmatchedSetting, add_current_capacity, add_current_key,
 };
 use crate::model::volume_plan::size::{size_exceeds_spec_warning, size_increase_if_full};
 use crate::model::volume_plan::source::RestoreSources;
@@ -43,8 +43,8 @@ pub(super) fn derive_settings(
         overrides.size = Some(increase.size_gib);
         derived.warning = Some(increase.warning);
     }
-    derived.unmatched = keep_capacity(overrides, &members);
-    let unmatched_key = keep_key(overrides, &members, observed.encryption.as_ref());
+    derived.unmatched = add_current_capacity(overrides, &members);
+    let unmatched_key = add_current_key(overrides, &members, observed.encryption.as_ref());
     derived.unmatched.extend(unmatched_key);
     derived
 }

@@ -25,9 +25,10 @@ use crate::restore::request::validated::{RestorePointSelector, SourceSelector};
 /// How many of the skipped points are reported with their reasons.
 pub(crate) const MAX_SKIPPED_SHOWN: usize = 3;
 
-/// Returns the data that a request asks for, apart from any snapshots that it names.
+/// Returns the point, time limit and members that a request asks for. It ignores named snapshots.
 pub(crate) fn data_request(request: &RestoreRequest) -> DataRequest {
     let mut wanted = DataRequest {
+        // An event that names a point keeps the operator's original time in `next_at`.
         limit: request.next_at,
         declines_verification: request.allows(AllowedRisk::Unordered),
         ..DataRequest::default()
