@@ -116,3 +116,18 @@ def monthly_copy_price(etcds: tuple[EtcdWorkload, ...], interval_hours: int) -> 
     transfer = copies_per_etcd * changed / GIB * TRANSFER_DOLLARS_PER_GIB
     verification = copies_per_etcd * len(etcds) * VERIFY_DOLLARS_PER_SNAPSHOT
     return monthly_price(etcds, scenario) + transfer + verification
+
+
+def blank_volume_price(etcds: tuple[EtcdWorkload, ...]) -> float:
+    """Returns the price in dollars of keeping every point for 30 days, when a year-old cluster gets blank volumes."""
+    scenario = CostScenario()
+    incident = FIRST_BACKUP.replace(year=FIRST_BACKUP.year + 1, day=15, hour=12)
+    held = kept_points(incident, scenario.retention)
+    extra = []
+    for day in range(1, 31):
+        # The last point of the old volumes is kept in any case.
+        kept_anyway = {incident, *kept_points(incident + timedelta(days=day), scenario.retention)}
+        remaining = [point for point in held if point in kept_anyway]
+        sizes = (stored_bytes(it, scenario.volume_gib, held) - stored_bytes(it, scenario.volume_gib, remaining) for it in etcds)
+        extra.append(MEMBERS * sum(sizes))
+    return statistics.mean(extra) / GIB * DOLLARS_PER_GIB

@@ -12,6 +12,7 @@ from storage_price import (
     MEASURED,
     EtcdWorkload,
     CostScenario,
+    blank_volume_price,
     kept_points,
     monthly_copy_price,
     monthly_price,
@@ -52,6 +53,11 @@ def price_table() -> str:
     return render_table(rows)
 
 
+def blank_volume_table() -> str:
+    prices = [f"${blank_volume_price(etcds):.2f}" for etcds in CLUSTERS.values()]
+    return render_table([["cost of one incident", *CLUSTERS], ["with the default retention", *prices]])
+
+
 def copy_table() -> str:
     rows = [["copies per cluster and month", *CLUSTERS]]
     for hours in COPY_INTERVAL_HOURS:
@@ -70,7 +76,7 @@ def cluster_table() -> str:
 class CostsPage(unittest.TestCase):
     def test_tables_are_up_to_date(self) -> None:
         page = PAGE.read_text()
-        for computed in (price_table(), copy_table(), cluster_table()):
+        for computed in (price_table(), blank_volume_table(), copy_table(), cluster_table()):
             first_cell = computed.split("|")[1]
             [written] = re.findall(rf"^\|{re.escape(first_cell)}\|.*\n(?:\|.*\n)*", page, re.MULTILINE)
             page = page.replace(written, computed)

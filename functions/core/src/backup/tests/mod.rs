@@ -1,6 +1,7 @@
 //! Table-driven and property tests for the backup planner.
 
 mod accept_members;
+mod blank_volumes;
 mod discovery;
 mod fresh;
 pub(crate) mod histories;

@@ -30,6 +30,7 @@ pub(crate) mod slot_snapshots;
 pub(crate) mod state;
 
 // Recovery point listing and pruning.
+mod blank_volumes;
 pub mod copies;
 pub mod list;
 pub mod prune;

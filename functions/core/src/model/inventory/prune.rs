@@ -6,6 +6,7 @@ use std::fmt;
 use etcd_backup_contract::backup::PrunedReport;
 use jiff::SignedDuration;
 
+use super::blank_volumes::held_points;
 use super::restorable::{RestorablePoints, complete_points};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
@@ -247,6 +248,13 @@ fn keep_reasons(
         now: current_slot.time(),
     };
     restorable.add_keep_reasons(policy, &mut kept);
+    // This comes last, so that no other rule relies on a point that is only held for a while.
+    for slot in held_points(restorable.points, protections.lineage.members, current_slot) {
+        let reasons = kept.entry(slot).or_default();
+        if reasons.is_empty() {
+            reasons.insert(KeepReason::BlankVolumes);
+        }
+    }
     kept
 }
 

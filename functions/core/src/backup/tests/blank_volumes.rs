@@ -1,0 +1,130 @@
+//! Retention after a quorum of the members gets blank volumes. The simulated histories cover why the
+//! points are held, and these tests for how long.
+
+use std::sync::Arc;
+
+use jiff::SignedDuration;
+
+use super::plans::run_prune;
+use crate::model::ec2::slot::Slot;
+use crate::model::fixtures::{MEMBERS, point};
+use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::settings::BackupSettings;
+use crate::model::snapshot::SnapshotState::{Completed, Pending};
+
+const RUNS_PER_DAY: i64 = 4;
+/// The first run in which a valid point is 30 days after run 0. A run's own point is still pending.
+const RELEASE: i64 = 30 * RUNS_PER_DAY + 1;
+/// No other rule keeps this point after run 0, because it is not the last of its volumes.
+const OLD_RUN: i64 = -2;
+
+fn slot(run: i64) -> Slot {
+    let first = Slot::parse("2026-03-01T06:00:00Z").unwrap();
+    Slot::at(first.time() + SignedDuration::from_hours(run * 24 / RUNS_PER_DAY))
+}
+
+/// Gives these members the volumes of this generation, which were created blank.
+fn on_blank_volumes(mut point: RecoveryPoint, members: &[&str], generation: i64) -> RecoveryPoint {
+    for member in members {
+        point = point.with_volume(member, &format!("vol-{member}{generation}"));
+    }
+    for snapshot in &mut point.snapshots {
+        Arc::make_mut(&mut snapshot.volume).created_blank = true;
+    }
+    point
+}
+
+/// Prunes in each of the runs, with `volumes` applied to its point. Returns the slots that exist
+/// after each run.
+fn simulate(
+    runs: impl Iterator<Item = i64>,
+    volumes: impl Fn(i64, RecoveryPoint) -> RecoveryPoint,
+) -> Vec<Vec<Slot>> {
+    let settings = BackupSettings::from_retention("keep-last=3");
+    let take = |run, state| point(&slot(run).to_string(), &[state; 3]);
+    let old = [-1, -2, -3].map(|run| on_blank_volumes(take(run, Completed), &[], 0));
+    let mut points = old.to_vec();
+    let mut slots = Vec::new();
+    for run in runs {
+        points.insert(0, volumes(run, take(run, Pending)));
+        points = run_prune(&points, slot(run), &settings).remaining;
+        points[0] = volumes(run, take(run, Completed));
+        slots.push(points.iter().map(|point| point.slot).collect());
+    }
+    slots
+}
+
+/// Returns the run that deletes the point of [`OLD_RUN`].
+fn deleting_run(volumes: impl Fn(i64, RecoveryPoint) -> RecoveryPoint) -> Option<i64> {
+    let mut runs = (0..).zip(simulate(0..RELEASE + 2, volumes));
+    let deleting = runs.find(|(_, slots)| !slots.contains(&slot(OLD_RUN)));
+    deleting.map(|(run, _)| run)
+}
+
+#[test]
+fn earlier_points_stay_for_thirty_days() {
+    let blank = |_, point| on_blank_volumes(point, &["a", "c"], 1);
+    assert_eq!(deleting_run(blank), Some(RELEASE));
+}
+
+#[test]
+fn blank_minority_or_restored_volumes_hold_nothing() {
+    let by_policy = deleting_run(|_, point| point);
+    let minority = |_, point| on_blank_volumes(point, &["a"], 1);
+    let restored = |_, point: RecoveryPoint| {
+        let point = point.with_volume("a", "vol-a1");
+        point.with_volume("b", "vol-b1").with_volume("c", "vol-c1")
+    };
+    let one_by_one = |run, point| {
+        let members: &[&str] = if run == 0 { &["a"] } else { &["a", "c"] };
+        on_blank_volumes(point, members, 1)
+    };
+    assert!(by_policy < Some(RUNS_PER_DAY));
+    assert_eq!(deleting_run(minority), by_policy);
+    assert_eq!(deleting_run(restored), by_policy);
+    // With a complete point in between, the first member has had a quorum to join.
+    assert_eq!(deleting_run(one_by_one), by_policy);
+}
+
+#[test]
+fn volumes_that_kops_creates_in_two_runs_count_together() {
+    let in_two_runs = |run, point| {
+        let mut point = on_blank_volumes(point, &["a", "c"], 1);
+        if run == 0 {
+            point
+                .snapshots
+                .retain(|it| it.member_ref.member.as_str() != "c");
+        }
+        point
+    };
+    assert_eq!(deleting_run(in_two_runs), Some(RELEASE + 1));
+}
+
+#[test]
+fn hold_does_not_end_without_a_valid_point() {
+    let never_starts = |_, point| on_blank_volumes(point, &MEMBERS, 1).corrupt();
+    assert_eq!(deleting_run(never_starts), None);
+}
+
+#[test]
+fn later_blank_volumes_do_not_extend_a_hold() {
+    let daily = |run, point| on_blank_volumes(point, &MEMBERS, run / RUNS_PER_DAY);
+    assert_eq!(deleting_run(daily), Some(RELEASE));
+}
+
+#[test]
+fn slow_blank_volumes_every_day_for_a_year_keep_a_month_of_points() {
+    let twice_a_day = (0..365 * RUNS_PER_DAY).step_by(2);
+    for does_etcd_start in [true, false] {
+        let slots = simulate(twice_a_day.clone(), |run, point| {
+            let point = on_blank_volumes(point, &MEMBERS, run / RUNS_PER_DAY);
+            if does_etcd_start {
+                point
+            } else {
+                point.corrupt()
+            }
+        });
+        let most = slots.iter().map(Vec::len).max().unwrap();
+        assert!(most <= 2 * 34, "{most} points");
+    }
+}

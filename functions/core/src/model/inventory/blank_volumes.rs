@@ -1,0 +1,87 @@
+//! Keeps every point for a while after a quorum of the members gets blank volumes.
+//!
+//! The lost volumes may have been restored from any point, even one that had expired. If no backup
+//! recorded that restore, nothing shows which point the operator wants.
+
+use std::collections::BTreeSet;
+
+use crate::model::ec2::ids::{Member, VolumeId};
+use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
+use crate::model::point::recovery_point::{PointState, RecoveryPoint};
+use crate::model::point::retention::REPLACEMENT_RETENTION;
+use crate::model::raft::quorum;
+
+/// Returns the points that existed when a quorum got blank volumes in the last 30 days. Only the first
+/// such event after a point counts, or a cluster that is recreated daily would keep all its points.
+pub(super) fn held_points(
+    newest_first: &[RecoveryPoint],
+    live: &[(Member, &Volume)],
+    current_slot: Slot,
+) -> Vec<Slot> {
+    let events = find_events(newest_first, live, current_slot);
+    if events.is_empty() {
+        return Vec::new();
+    }
+    let newest_valid = newest_first.iter().find(|point| point.is_valid());
+    let mut held = Vec::new();
+    for point in newest_first {
+        let next_event = events.iter().find(|event| **event > point.slot);
+        // The last event's own point stays too, because it dates that event.
+        let Some(&event) = next_event.or(events.get(&point.slot)) else {
+            continue;
+        };
+        // The backups of volumes on which etcd never starts must not pile up.
+        let newest = if point.is_corrupt() {
+            newest_first.first()
+        } else {
+            newest_valid
+        };
+        if newest.is_none_or(|newest| newest.slot.since(event) < REPLACEMENT_RETENTION) {
+            held.push(point.slot);
+        }
+    }
+    held
+}
+
+/// Returns each slot in which a quorum of the members first has new blank volumes.
+fn find_events(
+    newest_first: &[RecoveryPoint],
+    live: &[(Member, &Volume)],
+    current_slot: Slot,
+) -> BTreeSet<Slot> {
+    let mut events = BTreeSet::new();
+    let mut known: BTreeSet<&VolumeId> = BTreeSet::new();
+    // Those since the last complete point, because kops may create the volumes in several runs.
+    let mut blank_members: BTreeSet<&Member> = BTreeSet::new();
+    // kops also creates a cluster's first volumes blank.
+    let mut has_backup = false;
+    for point in newest_first.iter().rev() {
+        for snapshot in &point.snapshots {
+            let is_new = known.insert(&snapshot.volume.id);
+            if has_backup && is_new && snapshot.volume.created_blank {
+                blank_members.insert(&snapshot.member_ref.member);
+            }
+        }
+        let quorum = quorum(point.expected_members().len());
+        if blank_members.len() >= quorum {
+            events.insert(point.slot);
+            blank_members.clear();
+        } else if !blank_members.is_empty() && point.state() == PointState::Complete {
+            blank_members.clear();
+        }
+        has_backup |= point.snapshots.len() >= quorum;
+    }
+
+    let mut members = BTreeSet::new();
+    for (member, volume) in live {
+        members.insert(member);
+        if has_backup && !known.contains(&volume.id) && volume.was_created_blank() {
+            blank_members.insert(member);
+        }
+    }
+    if !members.is_empty() && blank_members.len() >= quorum(members.len()) {
+        events.insert(current_slot);
+    }
+    events
+}
