@@ -100,7 +100,9 @@ fn was_left_blank(
         return false;
     }
     let is_in = |point: &RecoveryPoint, it: &Volume| point.source_volumes().contains(&it.id);
-    let last_backup = points.iter().position(|point| is_in(point, volume));
+    let last_backup = points
+        .iter()
+        .position(|point| point.is_valid() && is_in(point, volume));
     let with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
     if with_data.is_some_and(|point| is_in(point, volume)) {
         return false;
