@@ -42,10 +42,10 @@ test-long: check-tools check-clock build-tests lint-tools check-template ## Runs
 fmt: ## Formats the code
 	cargo fmt --all
 
-# Run after changing an event, a response, a variable or a parameter.
 simulation: ## Checks the guarantees about data in many more histories than `test` does
-	HISTORY_DEPTH=3 HISTORIES=300 cargo test --release --locked --package etcd-backup-core --lib -- --nocapture life::histories
+	HISTORY_DEPTH=3 HISTORIES=300 cargo test --profile simulation --locked --package etcd-backup-core --lib -- --nocapture life::histories
 
+# Run after changing an event, a response, a variable or a parameter.
 tables: stack-tools ## Generates the schemas and the tables in docs/reference
 	WRITE=1 cargo test --package etcd-backup-contract --lib --locked -- documents
 	cd tools/docs && WRITE=1 $(STACK_PYTHON) -m unittest test_parameters

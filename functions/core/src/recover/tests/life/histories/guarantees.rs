@@ -137,7 +137,7 @@ impl History {
             .max_by_key(|point| (point.last_write, !point.is_pending))
     }
 
-    /// Checks guarantees 1 and 2.
+    /// Checks that no write is lost silently, and that no discarded write returns.
     pub(super) fn check_conversation(
         &self,
         conversation: &Conversation,
@@ -183,8 +183,9 @@ impl History {
             kinds.push(Fault::SilentVolume);
         }
         let is_of_new_etcd = |it: UsablePoint| self.ledger.kept.unaccepted.contains(&it.last_write);
+        let newest_completed = self.usable_points().into_iter().rfind(|it| !it.is_pending);
         let names_new_etcd =
-            way == Way::NewestSnapshot && self.usable_points().pop().is_some_and(is_of_new_etcd);
+            way == Way::NewestSnapshot && newest_completed.is_some_and(is_of_new_etcd);
         if (limit.is_none() || names_new_etcd)
             && self.is_question_due(limit)
             && restored.is_disjoint(&self.ledger.kept.unaccepted)
@@ -195,7 +196,10 @@ impl History {
         // for which there is no copy.
         let is_named_despite_warning =
             limit.is_some() && conversation.summaries.contains("Two regions have data");
-        if !restored.is_subset(&self.permitted_writes(limit)) && !is_named_despite_warning {
+        // After the restore of a blank volume's snapshot, only earlier points can start an etcd.
+        let has_restored_nothing = self.ledger.kept.wanted.is_empty();
+        let may_return = is_named_despite_warning || has_restored_nothing;
+        if !restored.is_subset(&self.permitted_writes(limit)) && !may_return {
             kinds.push(Fault::DiscardedWrites);
         }
         kinds
@@ -350,11 +354,20 @@ impl History {
         alarms.any(|alarm| !self.is_about_late_undo(alarm))
     }
 
-    /// Checks guarantee 3.
+    /// Returns whether an alarm names a new etcd's point. If the volumes of a late undo are wiped
+    /// before `verify` reads them, one alarm reports both.
+    fn has_alarm_for_new_etcd(&self) -> bool {
+        self.life.data_alarms.iter().any(|alarm| {
+            let point = self.leftovers.taken.get(&alarm.recovery_point);
+            point.is_some_and(|it| self.ledger.kept.unaccepted.contains(&it.last_write))
+        })
+    }
+
+    /// Checks that `DataReplaced` and the status report every loss of verified writes, and nothing else.
     pub(super) fn check_alarms(&mut self) -> Vec<Violation> {
         let mut kinds = Vec::from_iter(self.check_late_undo_alarm(self.just_verified().is_some()));
         let has_alarm = self.has_replacement_alarm();
-        self.ledger.kept.is_loss_reported |= has_alarm;
+        self.ledger.kept.is_loss_reported |= has_alarm || self.has_alarm_for_new_etcd();
         // A region that has only copies has no status of its own.
         let Some(status) = self.life.status().etcd_clusters.pop() else {
             return Vec::new();
@@ -413,7 +426,7 @@ impl History {
         kinds.into_iter().map(to_violation).collect()
     }
 
-    /// Checks guarantee 4.
+    /// Checks that every way to ask leads to the same data.
     fn check_one_answer(
         &self,
         rollback: &Conversation,
@@ -497,7 +510,7 @@ impl History {
         (!is_named).then_some(said)
     }
 
-    /// Checks guarantee 5.
+    /// Checks that pruning keeps the recommended data, and a usable point of each day.
     fn check_pruning(&self, rollback: &Conversation) -> Vec<Violation> {
         let mut violations = Vec::new();
         let plan = self.plan_backup();

@@ -7,8 +7,9 @@ use jiff::{SignedDuration, Timestamp};
 use super::History;
 use super::ledger::Writes;
 use super::operator::Conversation;
-use super::storage::{Switch, UsablePoint};
+use super::storage::{Switch, UsablePoint, slot};
 use super::violation::Fault;
+use crate::model::ec2::tags;
 
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 const NAMED_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
@@ -137,8 +138,15 @@ impl History {
         let is_visible = undo.is_last_of(&self.leftovers.switches)
             || switches.any(|switch| switch.at == undo.at && self.is_backed_up(switch));
         let last = undo.left.last().filter(|_| is_visible)?;
-        let is_named = conversation.summaries.contains(&format_utc(*last))
-            || conversation.point() == Some(*last);
+        // Nothing shows that a later point of those volumes is damaged until it is verified.
+        let unverified = self
+            .own_snapshots()
+            .filter(|it| it.started < undo.at && !it.tags.contains_key(tags::VERIFIED));
+        let later = unverified.filter_map(slot).filter(|slot| slot > last);
+        let is_named = later.chain([*last]).any(|point| {
+            conversation.summaries.contains(&format_utc(point))
+                || conversation.point() == Some(point)
+        });
         (!is_named).then_some(Fault::SilentUndo)
     }
 

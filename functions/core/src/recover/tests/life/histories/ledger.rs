@@ -102,6 +102,12 @@ impl Ledger {
         self.kept.wanted = data;
     }
 
+    /// Records a restore with which the operator has chosen no data, so that it discards nothing.
+    pub(super) fn record_restore_without_choice(&mut self, etcds: &EtcdSimulator) {
+        self.record_writes(etcds);
+        self.before_restores.push(self.kept.clone());
+    }
+
     /// Records a restore in another region, from which no earlier restore can be undone.
     pub(super) fn record_failover(&mut self, etcds: &EtcdSimulator, data: Writes) {
         self.record_restore(etcds, data);

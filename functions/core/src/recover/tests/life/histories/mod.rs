@@ -5,7 +5,8 @@
 //!
 //! `HISTORY_DEPTH` sets the length of the histories that are all tried. `HISTORY_SEED` and
 //! `HISTORIES` select the longer, random ones. A failure is shrunk, and fails the test unless it
-//! is among the [`known_failures`].
+//! is among the [`known_failures`]. Unless `HISTORY_SEED` is set, the number of excused states must
+//! match its snapshot, so that no excuse grows unnoticed.
 
 mod backups;
 mod cases;
@@ -22,7 +23,6 @@ mod recorded_cases;
 mod regions;
 mod repairs;
 mod replay;
-
 mod standby;
 mod standby_cases;
 mod steps;
@@ -170,8 +170,11 @@ impl History {
     }
 }
 
-/// Runs the jobs on all cores, and fails if any has violated a guarantee.
-fn run_all<Job>(jobs: impl Iterator<Item = Job> + Send, run: impl Fn(Job, &mut Tally) + Sync) {
+/// Runs the jobs on all cores, and fails if any has violated a guarantee. Returns the excuses.
+fn run_all<Job>(
+    jobs: impl Iterator<Item = Job> + Send,
+    run: impl Fn(Job, &mut Tally) + Sync,
+) -> String {
     let jobs = Mutex::new(jobs);
     let next_job = || jobs.lock().unwrap().next();
     let total = Mutex::new(Tally::default());
@@ -187,7 +190,15 @@ fn run_all<Job>(jobs: impl Iterator<Item = Job> + Send, run: impl Fn(Job, &mut T
             });
         }
     });
-    total.into_inner().unwrap().assert_no_violations();
+    let total = total.into_inner().unwrap();
+    let excuses = total.describe_excuses();
+    total.assert_no_violations();
+    excuses
+}
+
+fn assert_excuses(histories: &str, has_standby: bool, excuses: &str) {
+    let standby = if has_standby { "_with_standby" } else { "" };
+    insta::assert_snapshot!(format!("{histories}{standby}"), excuses);
 }
 
 fn check_every_short_history(start: &History) {
@@ -195,15 +206,17 @@ fn check_every_short_history(start: &History) {
     let mut tally = Tally::default();
     let first_steps = start.continuations(&mut tally);
     assert!(tally.failures.is_empty());
-    run_all(first_steps.into_iter(), |history, tally| {
+    let excuses = run_all(first_steps.into_iter(), |history, tally| {
         history.explore(depth - 1, tally);
     });
+    assert_excuses(&format!("depth_{depth}"), start.other.is_some(), &excuses);
 }
 
 fn check_random_histories(has_standby: bool) {
-    let first = env_number("HISTORY_SEED").unwrap_or(0);
+    let chosen_seed = env_number("HISTORY_SEED");
+    let first = chosen_seed.unwrap_or(0);
     let count = env_number("HISTORIES").unwrap_or(DEFAULT_SEED_COUNT);
-    run_all(first..first + count, |seed, tally| {
+    let excuses = run_all(first..first + count, |seed, tally| {
         let mut rng = seeded_rng(seed);
         let first_backups = if seed.is_multiple_of(5) {
             Backup::Unverified
@@ -235,6 +248,9 @@ fn check_random_histories(has_standby: bool) {
             history = next.and_then(|next| next.checked(tally)).unwrap_or(history);
         }
     });
+    if chosen_seed.is_none() {
+        assert_excuses(&format!("seeds_{count}"), has_standby, &excuses);
+    }
 }
 
 #[test]

@@ -2,13 +2,13 @@
 
 use super::History;
 use super::operator::Way;
-use super::replay::Script;
+use super::replay::{Script, with_standby, without_standby};
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Outage::{Dark, Planned, Unreachable};
 use super::steps::Step::{
     BackUp, CallOffFailover, Corrupt, CreateBlankVolumes, EndOutage, FailBack, FailOver, Lose,
-    LoseTags, Recover, Restore, RestoreFromStore, ReturnRetiredVolumes, StartOnBlankVolumes,
-    ToggleDuplicate, Wait, Wipe,
+    LoseTags, PutTagsBack, Recover, Restore, RestoreFromStore, ReturnRetiredVolumes, RunNewEtcd,
+    StartOnBlankVolumes, ToggleDuplicate, Undo, Wait, Wipe,
 };
 use super::steps::{Ids, Members, Recovery, Step};
 use super::tally::Tally;
@@ -17,22 +17,6 @@ const BACK_UP: Step = BackUp(Verified);
 
 fn fail_back(accepts_deletion: bool) -> Step {
     FailBack { accepts_deletion }
-}
-
-fn with_standby(members: usize, steps: &[Step]) -> Script {
-    Script {
-        members,
-        first_backups: Verified,
-        has_standby: true,
-        steps: steps.to_vec(),
-    }
-}
-
-fn without_standby(members: usize, steps: &[Step]) -> Script {
-    Script {
-        has_standby: false,
-        ..with_standby(members, steps)
-    }
 }
 
 impl Script {
@@ -120,7 +104,7 @@ fn copy_of_a_blank_volume_after_a_long_outage_hides_no_good_copy() {
 
 #[test]
 fn etcd_that_starts_after_a_long_outage_is_no_recreated_cluster() {
-    let steps = [LoseTags, CreateBlankVolumes, Wait(36), Step::RunNewEtcd];
+    let steps = [LoseTags, CreateBlankVolumes, Wait(36), RunNewEtcd];
     History::new(1, Verified).then(&steps);
 }
 
@@ -164,13 +148,9 @@ fn question_of_recover_names_the_copy_that_a_plan_would_choose() {
 fn plan_of_an_undone_restores_point_names_an_earlier_unverified_one() {
     let restore = [RestoreFromStore, Restore(Way::OldestSnapshot)];
     let undo = [BackUp(Unverified), ReturnRetiredVolumes, BACK_UP];
-    let script = Script {
-        members: 1,
-        first_backups: Unverified,
-        has_standby: false,
-        steps: [&restore[..], &undo].concat(),
-    };
-    script.assert_holds();
+    without_standby(1, &[&restore[..], &undo].concat())
+        .unverified()
+        .assert_holds();
 }
 
 #[test]
@@ -192,7 +172,7 @@ fn question_between_regions_says_that_a_restore_was_lost() {
 #[test]
 fn plan_of_an_earlier_time_names_the_unverified_point_before_a_pending_one() {
     let wipe = [BackUp(Unverified), Wipe(Ids::Same), BackUp(Pending)];
-    let undo = [Restore(Way::OldestSnapshot), Step::Undo, Step::Secede];
+    let undo = [Restore(Way::OldestSnapshot), Undo, Step::Secede];
     without_standby(3, &[wipe, undo].concat()).assert_holds();
 }
 
@@ -203,19 +183,14 @@ fn late_undo_names_no_point_with_a_duplicate() {
         Wait(36),
         Lose(Members::AAndC),
     ];
-    let undo = [
-        CreateBlankVolumes,
-        ToggleDuplicate,
-        BackUp(Pending),
-        Step::Undo,
-    ];
+    let undo = [CreateBlankVolumes, ToggleDuplicate, BackUp(Pending), Undo];
     without_standby(3, &[&run[..], &undo].concat()).assert_holds();
 }
 
 #[test]
 fn question_about_a_pending_point_does_not_lead_to_discarded_data() {
     let restores = [Restore(Way::NewestSnapshot); 2];
-    let undo = [Wait(36), BackUp(Unverified), Step::Undo, BackUp(Pending)];
+    let undo = [Wait(36), BackUp(Unverified), Undo, BackUp(Pending)];
     without_standby(1, &[&restores[..], &undo].concat()).assert_holds();
 }
 
@@ -226,7 +201,7 @@ fn second_new_etcd_after_a_failover_counts_as_accepted_after_30_days() {
     let first = [
         Restore(Way::NewestSnapshot),
         FailOver(Unreachable),
-        Step::RunNewEtcd,
+        RunNewEtcd,
     ];
     let second = [Wipe(Ids::New), BackUp(Pending), Wait(36)];
     with_standby(1, &[first, second].concat()).assert_holds();
@@ -234,14 +209,14 @@ fn second_new_etcd_after_a_failover_counts_as_accepted_after_30_days() {
 
 #[test]
 fn plan_names_a_retired_volume_whose_replacement_is_gone() {
-    let accepted = [LoseTags, Step::RunNewEtcd, Wait(36)];
-    let reverted = [Restore(Way::Cluster), Step::PutTagsBack];
+    let accepted = [LoseTags, RunNewEtcd, Wait(36)];
+    let reverted = [Restore(Way::Cluster), PutTagsBack];
     without_standby(1, &[&accepted[..], &reverted].concat()).assert_holds();
 }
 
 #[test]
 fn two_late_undos_share_their_sentences() {
-    let first = [Restore(Way::Rollback), Step::RunNewEtcd, Step::Undo];
+    let first = [Restore(Way::Rollback), RunNewEtcd, Undo];
     let second = [Restore(Way::OldestSnapshot), Wait(2), ReturnRetiredVolumes];
     without_standby(1, &[first, second].concat()).assert_holds();
 }
@@ -263,4 +238,92 @@ fn damaged_or_blank_volumes_do_not_extend_a_new_etcds_run() {
     let start_empty = StartOnBlankVolumes(Ids::New);
     let blank = [Lose(Members::All), Wait(2), start_empty, BackUp(Pending)];
     without_standby(1, &[&replaced[..], &blank].concat()).assert_holds();
+}
+
+// The operator returns to a point that has expired, and its volumes are lost before their first backup.
+
+#[test]
+fn point_that_an_undo_returns_to_outlives_blank_volumes() {
+    let untagged = [LoseTags, Restore(Way::Rollback), Wait(36), Undo];
+    let start_empty = [StartOnBlankVolumes(Ids::New)];
+    without_standby(1, &[&untagged[..], &start_empty].concat()).assert_holds();
+
+    let lost = [Lose(Members::All), Restore(Way::Cluster), Wait(36), Undo];
+    without_standby(1, &[&lost[..], &[CreateBlankVolumes]].concat()).assert_holds();
+}
+
+#[test]
+fn restored_point_outlives_blank_volumes() {
+    let earlier = [Restore(Way::Cluster), Wait(36), Restore(Way::EarlierTime)];
+    without_standby(
+        1,
+        &[&earlier[..], &[Lose(Members::All), RunNewEtcd]].concat(),
+    )
+    .assert_holds();
+
+    for (days, loss) in [(2, Lose(Members::All)), (36, LoseTags)] {
+        let oldest = Restore(Way::OldestSnapshot);
+        without_standby(1, &[Wait(days), oldest, loss, CreateBlankVolumes, BACK_UP]).assert_holds();
+    }
+}
+
+// A volume that has data is taken for a blank one.
+
+#[test]
+fn survivor_of_a_long_outage_is_named_after_an_undo() {
+    let restore = [Lose(Members::AAndC), Wait(36), Restore(Way::NewestSnapshot)];
+    without_standby(3, &[restore, [BackUp(Pending), Undo, BACK_UP]].concat()).assert_holds();
+}
+
+// The product is right, and a check must not demand anything else.
+
+#[test]
+fn named_snapshot_of_other_data_opens_no_question_about_a_pending_point() {
+    let restore = [RunNewEtcd, LoseTags, Restore(Way::Rollback)];
+    let undo = [BackUp(Pending), PutTagsBack, BackUp(Pending)];
+    without_standby(1, &[restore, undo].concat()).assert_holds();
+}
+
+#[test]
+fn empty_etcd_can_pass_the_old_revision_before_its_first_verified_point() {
+    let wipe = [RestoreFromStore, Wait(36), Wipe(Ids::Same)];
+    let backups = [BackUp(Pending), BackUp(Pending), Step::Write, BACK_UP];
+    without_standby(1, &[&wipe[..], &backups].concat()).assert_holds();
+}
+
+#[test]
+fn earlier_point_is_offered_after_the_restore_of_a_blank_volume() {
+    let restore = Restore(Way::NewestPointAnyway);
+    without_standby(
+        1,
+        &[LoseTags, CreateBlankVolumes, BackUp(Unverified), restore],
+    )
+    .assert_holds();
+}
+
+#[test]
+fn rebuild_from_a_survivor_accepts_no_new_etcd() {
+    let rebuild = Recover(Recovery::AfterLoss);
+    let steps = [Wipe(Ids::New), BACK_UP, Lose(Members::AAndC), rebuild];
+    without_standby(3, &steps).unverified().assert_holds();
+}
+
+#[test]
+fn late_undo_may_name_a_pending_point_that_will_turn_out_damaged() {
+    let run = [LoseTags, Restore(Way::Rollback), RunNewEtcd];
+    let undo = [Corrupt(Members::All), BackUp(Pending), PutTagsBack];
+    without_standby(1, &[run, undo].concat()).assert_holds();
+}
+
+#[test]
+fn one_alarm_reports_a_late_undo_and_the_wipe_after_it() {
+    let run = [Restore(Way::NewestPointAnyway), RunNewEtcd, Wait(36)];
+    without_standby(1, &[run, [Undo, BackUp(Unverified), RunNewEtcd]].concat()).assert_holds();
+}
+
+#[test]
+fn standby_keeps_the_copy_that_a_rollback_has_restored() {
+    let moved_back = [Wipe(Ids::Same), Wait(36), Step::MoveDataBack, Wait(36)];
+    let rollback = [Recover(Recovery::Rollback), RunNewEtcd];
+    with_standby(1, &[&moved_back[..], &rollback].concat()).assert_holds();
 }

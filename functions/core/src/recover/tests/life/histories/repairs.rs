@@ -87,7 +87,7 @@ impl History {
         let applied = self.life.invoke_restore(&plan?.apply?).unwrap().result?;
         self.life.detach_volumes();
         self.leftovers.undo_events.push(applied.undo);
-        self.record_restore();
+        self.record_restore(true);
         Some(())
     }
 
@@ -116,9 +116,13 @@ impl History {
             again: true,
             ..RecoveryRequest::default()
         };
+        let before = self.member_volumes();
         self.run_recovery(&request)?;
         self.leftovers.undo_events.push(None);
-        self.record_restore();
+        // A rebuild continues the survivors' etcd, and does not accept it if it is new.
+        let is_rebuild = self.member_volumes().iter().any(|id| before.contains(id));
+        let has_new_etcd = !self.live_data().is_disjoint(&self.ledger.kept.unaccepted);
+        self.record_restore(!(is_rebuild && has_new_etcd));
         Some(())
     }
 
@@ -154,11 +158,15 @@ impl History {
         self.create_blank_volumes()
     }
 
-    fn record_restore(&mut self) {
+    fn record_restore(&mut self, chooses_data: bool) {
         // The verifications that led to the restore may have raised the alarm.
         self.ledger.kept.is_loss_reported |= self.has_replacement_alarm();
-        let data = self.live_data();
-        self.ledger.record_restore(self.life.etcds(), data);
+        if chooses_data {
+            let data = self.live_data();
+            self.ledger.record_restore(self.life.etcds(), data);
+        } else {
+            self.ledger.record_restore_without_choice(self.life.etcds());
+        }
         self.leftovers.restore_times.push(self.life.sim.now);
     }
 

@@ -14,7 +14,31 @@ pub(super) struct Script {
     pub steps: Vec<Step>,
 }
 
+pub(super) fn with_standby(members: usize, steps: &[Step]) -> Script {
+    Script {
+        members,
+        first_backups: Backup::Verified,
+        has_standby: true,
+        steps: steps.to_vec(),
+    }
+}
+
+pub(super) fn without_standby(members: usize, steps: &[Step]) -> Script {
+    Script {
+        has_standby: false,
+        ..with_standby(members, steps)
+    }
+}
+
 impl Script {
+    /// Leaves the backups before the first step unverified.
+    pub(super) fn unverified(self) -> Self {
+        Self {
+            first_backups: Backup::Unverified,
+            ..self
+        }
+    }
+
     pub(super) fn of(history: &History) -> Self {
         Self {
             members: history.life.sim.members.len(),

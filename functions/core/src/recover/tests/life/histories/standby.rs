@@ -112,7 +112,7 @@ impl History {
         violations
     }
 
-    /// Checks guarantee 3 for the copies.
+    /// Checks that the copies raise `DataReplaced` for every loss of writes, and for nothing else.
     fn check_copy_alarms(&self) -> Option<Fault> {
         let copies = self.usable_copies();
         let has_new_etcd = |last| {

@@ -190,6 +190,9 @@ impl History {
         let moment = (self.life.sim.now, self.ledger.undiscarded());
         self.life.data_alarms.clear();
         self.leftovers.has_pruned_wanted = false;
+        if let Some(other) = &mut self.other {
+            other.leftovers.has_pruned_wanted = false;
+        }
         self.pass_seconds(60);
         self.renew_undecidable();
         let volumes_before = self.member_volumes();

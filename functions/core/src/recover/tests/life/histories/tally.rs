@@ -63,6 +63,14 @@ impl Tally {
         self.failures.extend(other.failures);
     }
 
+    /// Returns how many states were excused, and for which reasons.
+    pub(super) fn describe_excuses(&self) -> String {
+        format!(
+            "{} of {} states were excused: {:#?}",
+            self.excused_states, self.states, self.excuses
+        )
+    }
+
     /// Prints the counts, and panics with the failures that are not known, shortest first.
     #[expect(
         clippy::print_stdout,
@@ -73,13 +81,10 @@ impl Tally {
         self.failures
             .retain(|(script, it)| !known.contains(&(it.kind, script.clone())));
         println!(
-            "{} histories, of which {failed} failed, {} of them in a known way. {} states, of which \
-             {} were excused: {:?}",
+            "{} histories, of which {failed} failed, {} of them in a known way. {}",
             self.histories,
             failed - self.failures.len(),
-            self.states,
-            self.excused_states,
-            self.excuses
+            self.describe_excuses()
         );
         let (mut titles, mut examples) = (Vec::new(), Vec::new());
         self.failures.sort_by_key(|(script, _)| script.steps.len());

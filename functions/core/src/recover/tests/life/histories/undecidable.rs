@@ -423,11 +423,12 @@ impl History {
         let Some(old) = self.last_verified_wanted() else {
             return false;
         };
-        let mut points = self.usable_points().into_iter();
-        let first_new = points.find(|point| {
+        let mut new = self.usable_points();
+        new.retain(|point| {
             point.slot > old.slot && self.ledger.kept.unaccepted.contains(&point.last_write)
         });
-        first_new.is_some_and(|new| {
+        let first_verified = new.iter().find(|point| point.is_verified);
+        first_verified.or(new.first()).is_some_and(|new| {
             new.disk.cluster_id == old.disk.cluster_id && new.disk.revision >= old.disk.revision
         })
     }
