@@ -317,8 +317,8 @@ names! {
         /// The first point that `verify` read after etcd's data was replaced. It shows when the
         /// data was replaced, so it is kept for as long as any point with the old data is kept.
         ReplacementData = "replacement-data",
-        /// The point existed when a quorum of the members got blank volumes, less than 30 days
-        /// before the newest valid point.
+        /// The point existed when a quorum of the members got blank volumes. It is kept until a
+        /// valid point is 30 days after that, and 31 days after this one.
         BlankVolumes = "blank-volumes",
         /// The point was found corrupt, or has a flaw. It is kept for as long as a good point would
         /// be, so that such a finding never causes an earlier deletion.

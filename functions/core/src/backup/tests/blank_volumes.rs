@@ -15,8 +15,8 @@ use crate::model::snapshot::SnapshotState::{Completed, Pending};
 const RUNS_PER_DAY: i64 = 4;
 /// The first run in which a valid point is 30 days after run 0. A run's own point is still pending.
 const RELEASE: i64 = 30 * RUNS_PER_DAY + 1;
-/// No other rule keeps this point after run 0, because it is not the last of its volumes.
-const OLD_RUN: i64 = -2;
+/// Only `keep-last` keeps this point, because it is not the last of its volumes.
+const OLD_RUN: i64 = -2 * RUNS_PER_DAY;
 
 fn slot(run: i64) -> Slot {
     let first = Slot::parse("2026-03-01T06:00:00Z").unwrap();
@@ -34,6 +34,13 @@ fn on_blank_volumes(mut point: RecoveryPoint, members: &[&str], generation: i64)
     point
 }
 
+fn without_etcd(point: RecoveryPoint) -> RecoveryPoint {
+    let verdict = "corrupt at=2026-03-01T06:01:07Z reason=no file system";
+    MEMBERS
+        .into_iter()
+        .fold(point, |point, member| point.with_verdict(member, verdict))
+}
+
 /// Prunes in each of the runs, with `volumes` applied to its point. Returns the slots that exist
 /// after each run.
 fn simulate(
@@ -42,7 +49,7 @@ fn simulate(
 ) -> Vec<Vec<Slot>> {
     let settings = BackupSettings::from_retention("keep-last=3");
     let take = |run, state| point(&slot(run).to_string(), &[state; 3]);
-    let old = [-1, -2, -3].map(|run| on_blank_volumes(take(run, Completed), &[], 0));
+    let old = [-1, OLD_RUN, OLD_RUN - 1].map(|run| on_blank_volumes(take(run, Completed), &[], 0));
     let mut points = old.to_vec();
     let mut slots = Vec::new();
     for run in runs {
@@ -102,7 +109,7 @@ fn volumes_that_kops_creates_in_two_runs_count_together() {
 
 #[test]
 fn hold_does_not_end_without_a_valid_point() {
-    let never_starts = |_, point| on_blank_volumes(point, &MEMBERS, 1).corrupt();
+    let never_starts = |_, point| without_etcd(on_blank_volumes(point, &MEMBERS, 1));
     assert_eq!(deleting_run(never_starts), None);
 }
 
@@ -110,6 +117,33 @@ fn hold_does_not_end_without_a_valid_point() {
 fn later_blank_volumes_do_not_extend_a_hold() {
     let daily = |run, point| on_blank_volumes(point, &MEMBERS, run / RUNS_PER_DAY);
     assert_eq!(deleting_run(daily), Some(RELEASE));
+}
+
+/// The backlog alarm fires after three runs in a row have left a backlog.
+#[test]
+fn end_of_a_hold_raises_no_backlog_alarm() {
+    let policy = "keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4";
+    let settings = BackupSettings::from_retention(policy).with_max_prune(30);
+    let at = |hour| Slot::at(slot(0).time() + SignedDuration::from_hours(hour));
+    let take = |hour: i64| {
+        let point = point(&at(hour).to_string(), &[Completed; 3]);
+        on_blank_volumes(point, &MEMBERS, i64::from(hour >= 0))
+    };
+    let end = 30 * 24;
+    let earlier_days = [28, 21, 14, 7, 6, 5, 4, 3, 2].map(|days| -24 * days);
+    let hours = earlier_days.into_iter().chain(-24..=0).chain(end - 24..end);
+    let mut points: Vec<_> = hours.rev().map(take).collect();
+
+    let mut runs_with_backlog = 0;
+    for hour in end..end + 30 {
+        let pruned = run_prune(&points, at(hour), &settings);
+        runs_with_backlog += usize::from(pruned.plan.backlog > 0);
+        points = pruned.remaining;
+        points.insert(0, take(hour));
+    }
+
+    assert!(runs_with_backlog < 3);
+    assert!(points.iter().all(|point| point.slot != at(-2)));
 }
 
 #[test]
@@ -121,10 +155,10 @@ fn slow_blank_volumes_every_day_for_a_year_keep_a_month_of_points() {
             if does_etcd_start {
                 point
             } else {
-                point.corrupt()
+                without_etcd(point)
             }
         });
         let most = slots.iter().map(Vec::len).max().unwrap();
-        assert!(most <= 2 * 34, "{most} points");
+        assert!(most <= 2 * 35, "{most} points");
     }
 }

@@ -5,25 +5,30 @@
 
 use std::collections::BTreeSet;
 
+use jiff::SignedDuration;
+
 use crate::model::ec2::ids::{Member, VolumeId};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::REPLACEMENT_RETENTION;
 use crate::model::raft::quorum;
+use crate::model::raft::verdict::Verdict;
 
-/// Returns the points that existed when a quorum got blank volumes in the last 30 days. Only the first
-/// such event after a point counts, or a cluster that is recreated daily would keep all its points.
+/// The last day's points stay up to this much longer, and so expire one by one. All at once, they
+/// would exceed `MAX_PRUNE` for long enough to raise the backlog alarm.
+const RELEASE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns the points that existed when a quorum got blank volumes, until `newest_usable` is 30 days
+/// later. Only the first such event after a point counts, or a cluster that is recreated daily would
+/// keep all its points.
 pub(super) fn held_points(
     newest_first: &[RecoveryPoint],
     live: &[(Member, &Volume)],
     current_slot: Slot,
+    newest_usable: Option<Slot>,
 ) -> Vec<Slot> {
     let events = find_events(newest_first, live, current_slot);
-    if events.is_empty() {
-        return Vec::new();
-    }
-    let newest_valid = newest_first.iter().find(|point| point.is_valid());
     let mut held = Vec::new();
     for point in newest_first {
         let next_event = events.iter().find(|event| **event > point.slot);
@@ -32,16 +37,26 @@ pub(super) fn held_points(
             continue;
         };
         // The backups of volumes on which etcd never starts must not pile up.
-        let newest = if point.is_corrupt() {
-            newest_first.first()
+        let newest = if may_have_quorum(point) {
+            newest_usable
         } else {
-            newest_valid
+            Some(newest_first[0].slot)
         };
-        if newest.is_none_or(|newest| newest.slot.since(event) < REPLACEMENT_RETENTION) {
+        let has_ended = newest.is_some_and(|newest| {
+            newest.since(event) >= REPLACEMENT_RETENTION
+                && newest.since(point.slot) >= REPLACEMENT_RETENTION + RELEASE_PERIOD
+        });
+        if !has_ended {
             held.push(point.slot);
         }
     }
     held
+}
+
+fn may_have_quorum(point: &RecoveryPoint) -> bool {
+    let snapshots = point.started_snapshots().into_values();
+    let intact = snapshots.filter(|it| it.verdict() != Some(Verdict::Corrupt));
+    intact.count() >= quorum(point.expected_members().len())
 }
 
 /// Returns each slot in which a quorum of the members first has new blank volumes.

@@ -249,7 +249,8 @@ fn keep_reasons(
     };
     restorable.add_keep_reasons(policy, &mut kept);
     // This comes last, so that no other rule relies on a point that is only held for a while.
-    for slot in held_points(restorable.points, protections.lineage.members, current_slot) {
+    let live = protections.lineage.members;
+    for slot in held_points(restorable.points, live, current_slot, newest_usable) {
         let reasons = kept.entry(slot).or_default();
         if reasons.is_empty() {
             reasons.insert(KeepReason::BlankVolumes);

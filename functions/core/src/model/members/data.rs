@@ -100,11 +100,12 @@ fn was_left_blank(
         return false;
     }
     let is_in = |point: &RecoveryPoint, it: &Volume| point.source_volumes().contains(&it.id);
-    let last_backup = points
-        .iter()
-        .position(|point| point.is_valid() && is_in(point, volume));
+    let has_had_etcd = points.iter().any(|point| {
+        is_in(point, volume) && point.is_valid() && has_same_etcd_on_all_volumes(point)
+    });
+    let last_backup = points.iter().position(|point| is_in(point, volume));
     let with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
-    if with_data.is_some_and(|point| is_in(point, volume)) {
+    if has_had_etcd || with_data.is_some_and(|point| is_in(point, volume)) {
         return false;
     }
     let has_returned_with_data = |(_, peer): &(Member, &Volume)| {
