@@ -196,10 +196,7 @@ impl History {
         // for which there is no copy.
         let is_named_despite_warning =
             limit.is_some() && conversation.summaries.contains("Two regions have data");
-        // After the restore of a blank volume's snapshot, only earlier points can start an etcd.
-        let has_restored_nothing = self.ledger.kept.wanted.is_empty();
-        let may_return = is_named_despite_warning || has_restored_nothing;
-        if !restored.is_subset(&self.permitted_writes(limit)) && !may_return {
+        if !restored.is_subset(&self.permitted_writes(limit)) && !is_named_despite_warning {
             kinds.push(Fault::DiscardedWrites);
         }
         kinds
@@ -279,6 +276,7 @@ impl History {
     /// Returns the writes that nobody has discarded, or that were live at the requested time.
     fn permitted_writes(&self, limit: Option<Timestamp>) -> Writes {
         let mut permitted = &self.ledger.undiscarded() | &self.spared_writes();
+        permitted.extend(self.ledger.before_empty_restore());
         if let Some(limit) = limit {
             // The writes of the step during which that time lies, and those before it.
             let next = self.moments.partition_point(|(time, _)| *time < limit);

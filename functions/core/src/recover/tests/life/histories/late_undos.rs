@@ -139,9 +139,10 @@ impl History {
             || switches.any(|switch| switch.at == undo.at && self.is_backed_up(switch));
         let last = undo.left.last().filter(|_| is_visible)?;
         // Nothing shows that a later point of those volumes is damaged until it is verified.
+        let volume = &self.leftovers.taken[last].volume;
         let unverified = self
             .own_snapshots()
-            .filter(|it| it.started < undo.at && !it.tags.contains_key(tags::VERIFIED));
+            .filter(|it| it.volume == *volume && !it.tags.contains_key(tags::VERIFIED));
         let later = unverified.filter_map(slot).filter(|slot| slot > last);
         let is_named = later.chain([*last]).any(|point| {
             conversation.summaries.contains(&format_utc(point))

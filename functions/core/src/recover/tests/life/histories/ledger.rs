@@ -60,6 +60,16 @@ impl Ledger {
         &self.kept.wanted | &self.kept.unaccepted
     }
 
+    /// Returns the writes that were undiscarded before a restore of a snapshot without any etcd, if
+    /// the last restore was one. Only their points can start an etcd again.
+    pub(super) fn before_empty_restore(&self) -> Writes {
+        let mut earlier = self.before_restores.iter();
+        match earlier.rfind(|kept| !kept.wanted.is_empty()) {
+            Some(before) if self.kept.wanted.is_empty() => &before.wanted | &before.unaccepted,
+            _ => Writes::new(),
+        }
+    }
+
     pub(super) fn restore_count(&self) -> usize {
         self.before_restores.len()
     }

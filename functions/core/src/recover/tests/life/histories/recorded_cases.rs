@@ -322,7 +322,7 @@ fn one_alarm_reports_a_late_undo_and_the_wipe_after_it() {
 }
 
 #[test]
-fn standby_keeps_the_copy_that_a_rollback_has_restored() {
+fn excused_deletion_in_the_standby_is_not_reported_again_after_a_rollback() {
     let moved_back = [Wipe(Ids::Same), Wait(36), Step::MoveDataBack, Wait(36)];
     let rollback = [Recover(Recovery::Rollback), RunNewEtcd];
     with_standby(1, &[&moved_back[..], &rollback].concat()).assert_holds();
