@@ -13,7 +13,7 @@ from testing import specified
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
 COMMIT_0_11 = "5cd4911b61511d9f42bde4f81e15f54c84bfff7f"
-COMMIT_0_13 = "6d409909510d93ab077aba6c58a3a9b070fb8747"
+COMMIT_0_14 = "175428427ac8379fd77c3506af5e0da5583b300f"
 SOURCE_REGION = "eu-west-1"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
@@ -62,8 +62,8 @@ class Upgrade(RealEtcdTestCase):
         self.assert_all_members_have("before-update", 10)
         self.assert_all_members_have("after-update", 0)
 
-    def test_update_from_0_13_adds_no_alarm_and_restores_an_old_point(self) -> None:
-        self.deploy_earlier(COMMIT_0_13)
+    def test_update_from_0_14_adds_no_alarm_and_restores_an_old_point(self) -> None:
+        self.deploy_earlier(COMMIT_0_14)
         self.launch_cluster()
         self.cluster.write("before-update", 10)
         self.assert_all_members_have("before-update", 10)
