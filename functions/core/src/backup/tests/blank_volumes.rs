@@ -130,8 +130,10 @@ fn end_of_a_hold_raises_no_backlog_alarm() {
         on_blank_volumes(point, &MEMBERS, i64::from(hour >= 0))
     };
     let end = 30 * 24;
-    let earlier_days = [28, 21, 14, 7, 6, 5, 4, 3, 2].map(|days| -24 * days);
-    let hours = earlier_days.into_iter().chain(-24..=0).chain(end - 24..end);
+    let held_days = [-28, -21, -14, -7, -6, -5, -4, -3, -2].map(|day| day * 24);
+    let later_days = [7, 14, 21, 23, 24, 25, 26, 27, 28].map(|day| day * 24);
+    let held = held_days.into_iter().chain(-24..=0);
+    let hours = held.chain(later_days).chain(end - 24..end);
     let mut points: Vec<_> = hours.rev().map(take).collect();
 
     let mut runs_with_backlog = 0;
@@ -149,16 +151,17 @@ fn end_of_a_hold_raises_no_backlog_alarm() {
 #[test]
 fn slow_blank_volumes_every_day_for_a_year_keep_a_month_of_points() {
     let twice_a_day = (0..365 * RUNS_PER_DAY).step_by(2);
-    for does_etcd_start in [true, false] {
-        let slots = simulate(twice_a_day.clone(), |run, point| {
-            let point = on_blank_volumes(point, &MEMBERS, run / RUNS_PER_DAY);
-            if does_etcd_start {
-                point
-            } else {
-                without_etcd(point)
-            }
-        });
-        let most = slots.iter().map(Vec::len).max().unwrap();
-        assert!(most <= 2 * 35, "{most} points");
-    }
+    let daily = |run, point| on_blank_volumes(point, &MEMBERS, run / RUNS_PER_DAY);
+    let most = simulate(twice_a_day, daily).iter().map(Vec::len).max();
+    assert!(most <= Some(2 * 33), "{most:?} points");
+}
+
+#[test]
+fn hold_of_a_point_without_etcd_ends_without_a_valid_point() {
+    let two_events =
+        |run: i64, point| without_etcd(on_blank_volumes(point, &MEMBERS, i64::from(run >= 3) + 1));
+    let slots = simulate(0..RELEASE + 2 * RUNS_PER_DAY, two_events);
+    // Run 1's point is neither the first nor the last of its volumes.
+    assert!(slots[slots.len() / 2].contains(&slot(1)));
+    assert!(!slots.last().unwrap().contains(&slot(1)));
 }
