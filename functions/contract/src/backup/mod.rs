@@ -319,7 +319,7 @@ names! {
         ReplacementData = "replacement-data",
         /// The point existed when a quorum of the members got blank volumes. It is kept until a
         /// valid point is 30 days after that, and 31 days after this one.
-        BlankVolumes = "blank-volumes",
+        BeforeBlankVolumes = "before-blank-volumes",
         /// The point was found corrupt, or has a flaw. It is kept for as long as a good point would
         /// be, so that such a finding never causes an earlier deletion.
         WouldStayIfSound = "would-stay-if-sound",

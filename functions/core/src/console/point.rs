@@ -248,7 +248,7 @@ fn keep_reason_label(reason: KeepReason) -> &'static str {
         KeepReason::ReplacementVolume => "first point of a new volume",
         KeepReason::DataReplaced => "last point before etcd's data was replaced",
         KeepReason::ReplacementData => "first point with new data",
-        KeepReason::BlankVolumes => "kept for 30 days after the members got blank volumes",
+        KeepReason::BeforeBlankVolumes => "from before the members got blank volumes",
         KeepReason::WouldStayIfSound => "kept as long as an intact point would be",
         KeepReason::MayBeLastGood => "may be the last point before a loss",
         KeepReason::ShowsDamage => "shows where damage began",

@@ -282,7 +282,7 @@ fn render_pruned_points(screen: &mut Screen, result: &BackupResult, now: Timesta
     if let Some(points) = result.pruned_later {
         let points = count(points, "more recovery point");
         screen.paragraph(format!(
-            "Later runs will delete {points} that no rule keeps"
+            "{points} that no rule keeps must wait for a later run"
         ));
     }
 }

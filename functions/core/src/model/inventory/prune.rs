@@ -253,7 +253,7 @@ fn keep_reasons(
     for slot in held_points(restorable.points, live, current_slot, newest_usable) {
         let reasons = kept.entry(slot).or_default();
         if reasons.is_empty() {
-            reasons.insert(KeepReason::BlankVolumes);
+            reasons.insert(KeepReason::BeforeBlankVolumes);
         }
     }
     kept
