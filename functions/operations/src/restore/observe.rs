@@ -96,8 +96,22 @@ pub(crate) async fn add_node_health(
 
 /// Lists the groups for the step that starts the nodes. Without them, that step names the groups of
 /// the last nodes.
-pub(crate) async fn groups_to_start(auto_scaling: &AutoScalingClient) -> Option<Vec<ScalingGroup>> {
-    Box::pin(list_groups(auto_scaling)).await.ok()
+pub(crate) async fn groups_to_start(
+    auto_scaling: &AutoScalingClient,
+) -> (Option<Vec<ScalingGroup>>, Option<Warning>) {
+    match Box::pin(list_groups(auto_scaling)).await {
+        Ok(groups) => (Some(groups), None),
+        Err(error) => {
+            let message = format!(
+                "the Auto Scaling groups could not be read, so the steps may lack the commands \
+                 that start the nodes: {error}"
+            );
+            (
+                None,
+                Some(Warning::new(WarningType::AnswerIncomplete, message)),
+            )
+        }
+    }
 }
 
 fn groups_warning(error: &AwsError) -> Warning {

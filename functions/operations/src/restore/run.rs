@@ -211,14 +211,15 @@ impl RestoreRunner<'_> {
             if starts_nodes {
                 return Ok(observe::groups_to_start(auto_scaling).await);
             }
-            Ok(None)
+            Ok((None, None))
         };
-        let (mut observed, groups) = tokio::try_join!(
+        let (mut observed, (groups, mut warning)) = tokio::try_join!(
             self.with_deadline(try_join_all(requests().map(observe))),
             groups
         )?;
         for part in &mut observed {
             part.groups.clone_from(&groups);
+            part.warnings.extend(warning.take());
             part.is_recover_off = self.restore.config.is_recover_off;
         }
         if let Some((request, first)) = requests().zip(&observed).next()
@@ -333,14 +334,13 @@ impl RestoreRunner<'_> {
     ) -> Result<Result<PlanWithVolumes<UndoPlan>, restore::RefusedUndo>, OperationError> {
         let mut backoff = PollBackoff::for_volumes();
         loop {
-            let (observed, groups) = tokio::join!(
+            let (observed, (groups, warning)) = tokio::join!(
                 Box::pin(observe::for_undo(&self.restore.ec2, request)),
                 observe::groups_to_start(&self.restore.auto_scaling)
             );
-            let observed = RestoreObservation {
-                groups,
-                ..observed?
-            };
+            let mut observed = observed?;
+            observed.groups = groups;
+            observed.warnings.extend(warning);
             let plan = restore::plan_undo(&observed, request);
             let volumes = observed.volumes;
             let is_listed = |id: &VolumeId| volumes.iter().any(|volume| volume.id == *id);
