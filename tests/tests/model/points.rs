@@ -27,6 +27,7 @@ pub(super) struct BackupModelSnapshot {
     pub(super) member: String,
     pub(super) members: Vec<String>,
     pub(super) volume: String,
+    pub(super) was_created_blank: bool,
     pub(super) state: String,
     pub(super) started: i64,
     pub(super) pinned: bool,
@@ -76,6 +77,7 @@ fn parse_managed(
         member: member.to_owned(),
         members: members.split(',').map(str::to_owned).collect(),
         volume: snapshot.volume.clone(),
+        was_created_blank: tags["etcd-backup/volume"].contains(" made=blank"),
         state: snapshot.state.clone(),
         started: snapshot.start_time.as_millisecond(),
         pinned: tags

@@ -86,6 +86,32 @@ pub(super) enum ExpectedRetention {
 /// The reason given for a point that is kept only because it is the latest verified one.
 pub(super) const LATEST_VERIFIED: &str = "its point is the latest verified one";
 
+const BEFORE_BLANK_VOLUMES: &str = "a quorum got blank volumes after it";
+
+/// Returns the last slot by which most members had got new blank volumes since the complete point
+/// before it. `backup` keeps all points up to it for 30 days, which is longer than any test case.
+fn last_blank_quorum(points: &PointsBySlot) -> Option<i64> {
+    let is_most = |count: usize, point: &BackupModelPoint| count > point.members().len() / 2;
+    let (first_backup, _) = points.iter().find(|(_, it)| is_most(it.0.len(), it))?;
+    let mut last = None;
+    let mut members = BTreeSet::new();
+    for (slot, point) in points.range(first_backup + 1..) {
+        for snapshot in &point.0 {
+            let mut earlier = points.range(..slot).flat_map(|(_, point)| &point.0);
+            if snapshot.was_created_blank && earlier.all(|it| it.volume != snapshot.volume) {
+                members.insert(&snapshot.member);
+            }
+        }
+        if is_most(members.len(), point) {
+            last = Some(*slot);
+        }
+        if last == Some(*slot) || point.is_complete() {
+            members.clear();
+        }
+    }
+    last
+}
+
 /// Returns the slot of the latest complete recovery point that has no defect.
 pub(super) fn newest_complete(points: &PointsBySlot) -> Option<i64> {
     let counts = |point: &BackupModelPoint| point.is_complete() && !point.is_defective();
@@ -131,6 +157,7 @@ pub(super) fn retention_decisions(
             kept.insert(slot, "its point is a manual backup");
         }
     }
+    let held_until = last_blank_quorum(points);
     let decide = |slot: i64, point: &BackupModelPoint| match ignoring_verdicts
         .get(&slot)
         .or_else(|| kept.get(&slot))
@@ -142,6 +169,10 @@ pub(super) fn retention_decisions(
             ExpectedRetention::Keep("its point would be kept if it had no known defect")
         }
         Some(reason) => ExpectedRetention::Deduplicate(reason),
+        None if Some(slot) <= held_until && point.is_complete() && !point.is_defective() => {
+            ExpectedRetention::Deduplicate(BEFORE_BLANK_VOLUMES)
+        }
+        None if Some(slot) <= held_until => ExpectedRetention::Keep(BEFORE_BLANK_VOLUMES),
         None if point.is_complete() => ExpectedRetention::Delete,
         None if point.is_pending() => ExpectedRetention::Keep("its point is pending"),
         None if newest.is_none_or(|newest| newest - slot < DAY) => ExpectedRetention::Keep(
