@@ -42,9 +42,13 @@ impl Lineage {
                 let parent = earlier.rfind(|(slot, it)| branch.includes(it.line, slot.time()));
                 let parent = parent.map(|(slot, _)| *slot);
                 kept.extend(parent.map(|slot| (slot, reason)));
-                // Only a restore or an undo leaves a point that is no ancestor.
-                let (left_behind, _) = series[index - 1];
-                if parent != Some(left_behind) {
+                // A cut ends its parent line, even once it is accepted. Only a restore or an undo
+                // leaves any other line behind.
+                let (left_behind, last) = series[index - 1];
+                let origin = self.lines[first.line].origin;
+                if matches!(origin, Origin::Cut { parent, .. } if parent == last.line) {
+                    kept.push((left_behind, KeepReason::DataReplaced));
+                } else if parent != Some(left_behind) {
                     kept.push((left_behind, KeepReason::VolumeReplaced));
                 }
                 // A late undo is known by both ends of what it has left behind.
