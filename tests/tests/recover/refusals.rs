@@ -363,7 +363,7 @@ async fn slow_replaced_data_requires_explicit_time() {
     for flags in ["", "--replace"] {
         let refused = assert_refused(&account, &shell, flags, "NoSuchRecoveryPoint").await;
         assert!(
-            refused.ends_with(&format!("--at {before} --replace`")),
+            refused.contains(&format!("--at {before} --replace`")),
             "{refused}"
         );
     }

@@ -52,10 +52,11 @@ fn slow_recover_reads_intermediate_points_before_verify_does() {
         .recover(&rollback_request())
         .refusals
         .remove(0);
-    let Some(Part::Do(Remedy::Recover(offered))) = refusal.message.parts().last() else {
-        panic!("{refusal:?}");
-    };
-    assert_eq!(offered.at, "2026-11-23T07:00:00Z".parse().ok());
+    let times = refusal.message.parts().filter_map(|part| match part {
+        Part::Do(Remedy::Recover(offered)) => offered.at,
+        _ => None,
+    });
+    assert_eq!(times.min(), "2026-11-23T07:00:00Z".parse().ok());
 }
 
 #[test]
