@@ -100,6 +100,13 @@ mod tests {
 
     use super::*;
 
+    /// No recording in `tests/released` has a clone.
+    #[test]
+    fn clone_from_version_0_15_is_recognized() {
+        let stored = "id=vol-0a type=gp3 size=20 zone=eu-central-1a encrypted=false made=clone";
+        assert!(RecordedVolume::parse(stored).is_some_and(|volume| volume.is_clone));
+    }
+
     proptest! {
         #[test]
         fn recorded_settings_round_trip(
