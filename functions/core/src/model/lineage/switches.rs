@@ -1,10 +1,14 @@
 //! What volumes and recovery records show about the members' moves between volumes. Snapshots show
 //! such a move only after the next backup, and only if its volumes last until then.
+//!
+//! No tag says when the members moved: each time is recorded before the old volumes lose their tags.
+//! A backup in between still snapshots those, and must not look like a move back to them.
 
 use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
 
 use etcd_backup_contract::recover::Way;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::LineageSources;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId};
@@ -15,6 +19,9 @@ use crate::model::recovery::record::{Milestone, RecoveryRecord};
 use crate::model::restore_tags::retirement::was_retired_from;
 use crate::model::restore_tags::role::VolumeRole;
 use crate::model::snapshot::ManagedSnapshot;
+
+/// How long a backup can run after it has listed the volumes, which is Lambda's longest timeout.
+const MAX_BACKUP_DURATION: SignedDuration = SignedDuration::from_mins(15);
 
 /// A member's volume, and where its data came from.
 #[derive(Clone, Copy)]
@@ -72,7 +79,7 @@ pub(super) fn find_switches<'a>(
     let mut switches = Vec::new();
     for record in records {
         if record.cluster == id.cluster && record.restores(&id.name) {
-            switches.extend(recorded_switches(record, id, volumes));
+            switches.extend(recorded_switches(record, id, volumes, points));
         }
     }
     let is_retired = |volume: &&Volume| volume.is_retired() && was_retired_from(volume, id);
@@ -86,15 +93,39 @@ pub(super) fn find_switches<'a>(
         let last_created = restored.iter().map(|volume| volume.created).max();
         // Fewer volumes only join the other members.
         if restored.len() >= quorum
-            && let Some(time) = last_created
+            && let Some(created) = last_created
         {
-            let origins = restored.into_iter().map(VolumeOrigin::from).collect();
+            let retired_at = restored.iter().filter_map(|it| it.retired_at()).min();
+            let latest = retired_at.map_or(Timestamp::MAX, Slot::time);
+            let origins: Vec<_> = restored.into_iter().map(VolumeOrigin::from).collect();
+            let time = date_restore(&origins, created..=latest, points);
             switches.push((time, Switch::Restore(origins)));
         }
     }
     // Tags record whole seconds, and within one, a restore comes before its undo.
     switches.sort_by_key(|(time, switch)| (time.as_second(), matches!(switch, Switch::Undo(_))));
     switches
+}
+
+/// Returns when restored volumes came into use, within `possible`: no earlier than the last snapshot
+/// of other volumes before their own first point.
+pub(super) fn date_restore(
+    restored: &[VolumeOrigin<'_>],
+    possible: RangeInclusive<Timestamp>,
+    points: &[RecoveryPoint],
+) -> Timestamp {
+    let is_restored =
+        |snapshot: &ManagedSnapshot| restored.iter().any(|it| *it.id == snapshot.volume.id);
+    let own_points = points
+        .iter()
+        .filter(|point| point.snapshots.iter().any(is_restored));
+    let first_own = own_points.map(RecoveryPoint::started).min();
+    let snapshots = points.iter().flat_map(|point| &point.snapshots);
+    let last_of_others = snapshots
+        .map(|snapshot| snapshot.started)
+        .filter(|started| possible.contains(started) && first_own.is_none_or(|own| *started < own))
+        .max();
+    last_of_others.unwrap_or(*possible.start())
 }
 
 /// Returns when an undo took a restored volume out of use. One that still has the tags of its
@@ -154,6 +185,7 @@ fn recorded_switches<'a>(
     record: &'a RecoveryRecord,
     id: &EtcdClusterId,
     volumes: &'a [Volume],
+    points: &[RecoveryPoint],
 ) -> Vec<(Timestamp, Switch<'a>)> {
     let Some(started) = record.reached_at(Way::Forward, Milestone::Started) else {
         return Vec::new();
@@ -181,6 +213,10 @@ fn recorded_switches<'a>(
     }
     let undone = record.reached_at(Way::Back, Milestone::Cutover);
     let undo = undone.zip(restored.first().map(|volume| Switch::Undo(volume.id)));
-    let restore = (started, Switch::Restore(restored));
+    // The old volumes have no tags by then, so only a backup that was running can still snapshot them.
+    let latest = undone.map_or(Timestamp::MAX, |undone| undone.max(started));
+    let latest = latest.min(started + MAX_BACKUP_DURATION);
+    let time = date_restore(&restored, started..=latest, points);
+    let restore = (time, Switch::Restore(restored));
     [restore].into_iter().chain(undo).collect()
 }

@@ -8,7 +8,7 @@ mod verdicts;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::baseline::Baseline;
 use super::sources::LineageSources;
@@ -20,6 +20,9 @@ use crate::model::ec2::volume::Volume;
 use crate::model::point::deletion::{accepted_at, split_by_cluster, starts_new_cluster};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
+
+/// If withdrawn volumes are backed up for longer than this, they have returned after their undo.
+const MAX_UNDO_DURATION: SignedDuration = SignedDuration::from_hours(24);
 
 struct Tracer<'a> {
     lineage: Lineage,
@@ -69,10 +72,9 @@ impl Lineage {
         let mut oldest_first: Vec<_> = points.iter().enumerate().rev().collect();
         oldest_first.sort_by_cached_key(|(_, point)| point.started());
         for (index, point) in oldest_first {
-            // Tags record whole seconds. A point from the same second counts as the earlier event,
-            // because if it was later, its own volumes show the switch.
-            let second = point.started().as_second();
-            while let Some((time, switch)) = switches.next_if(|(at, _)| at.as_second() < second) {
+            while let Some((time, switch)) =
+                switches.next_if(|(time, switch)| tracer.precedes(*time, switch, point))
+            {
                 tracer.switch(time, &switch);
             }
             let is_first_of_cluster = points.get(index + 1).is_some_and(|previous| {
@@ -148,6 +150,23 @@ impl<'a> Tracer<'a> {
         tracer
     }
 
+    /// Returns whether a switch with this time came before the point.
+    fn precedes(&self, time: Timestamp, switch: &Switch<'_>, point: &RecoveryPoint) -> bool {
+        // Tags record whole seconds. A point from the same second counts as the earlier event,
+        // because if it was later, its own volumes show the switch.
+        if time.as_second() >= point.started().as_second() {
+            return false;
+        }
+        let Switch::Undo(withdrawn) = switch else {
+            return true;
+        };
+        // An undo has not happened yet while backups still find the volumes that it withdraws.
+        let fork = self.forks.get(withdrawn);
+        let mut volumes = point.snapshots.iter().map(|snapshot| &snapshot.volume.id);
+        let is_unfinished = fork.is_some() && volumes.all(|id| self.forks.get(id) == fork);
+        !is_unfinished || point.started().duration_since(time) > MAX_UNDO_DURATION
+    }
+
     fn switch(&mut self, time: Timestamp, switch: &Switch<'a>) {
         match switch {
             Switch::Restore(volumes) => self.follow_volumes(volumes, time),
@@ -163,7 +182,8 @@ impl<'a> Tracer<'a> {
                 if let Some(&fork) = self.forks.get(volume)
                     && let Origin::Fork { replaced, .. } = self.lineage.lines[fork].origin
                 {
-                    self.move_to(replaced, time);
+                    let last_point = self.lineage.points.values().map(|it| it.started).max();
+                    self.move_to(replaced, last_point.map_or(time, |last| last.max(time)));
                 }
             }
         }
