@@ -38,6 +38,7 @@ mod released;
 mod restore;
 mod restore_model;
 mod saving;
+mod schedule_gaps;
 mod screens;
 mod sequences;
 mod simulated_clock;

@@ -232,7 +232,9 @@ def get_groups(owner: Account, _: None) -> dict[str, Any]:
 
 def put_volume_disks(owner: Account, disk: dict[str, str]) -> None:
     """Sets a volume's contents to a disk that was uploaded for a snapshot, or clears them."""
-    owner.groups.backend.volumes[disk["id"]].blocks = DISKS[disk["content"]] if disk["content"] else {}
+    volume = owner.groups.backend.volumes[disk["id"]]
+    volume.blocks = DISKS[disk["content"]] if disk["content"] else {}
+    vars(volume).pop("wal_end", None)
 
 
 def post_captured(owner: Account, ids: dict[str, str]) -> None:

@@ -47,12 +47,16 @@ class ReplicatingMembers(Members):
                     self.compacted.add(member.volume.id)
                     self.removed.discard((member.name, member.member))
                     voters = members
-                elif member.volume.blocks and member.volume.id not in self.compacted:
+                elif member.volume.blocks and not self.is_compacted(member.volume):
                     compact_wal(member.volume)
                     self.compacted.add(member.volume.id)
             self.serving[key] = voters
             if voters != before.get(key):
                 self.commit_entry(voters, is_election=True)
+
+    def is_compacted(self, volume: Any) -> bool:
+        """A volume whose contents were replaced has lost the end of its WAL."""
+        return volume.id in self.compacted and hasattr(volume, "wal_end")
 
     def capture(self, volume: Any) -> dict[int, Block]:
         for (_, name), members in self.serving.items():

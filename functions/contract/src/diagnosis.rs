@@ -54,6 +54,7 @@ impl Diagnosis {
             return match finding {
                 FindingKind::MissingVoters => ["Voters missing", IS, "missing voters"],
                 FindingKind::NoProgress => ["No writes", HAS, "stopped writing"],
+                FindingKind::NoControlPlane => ["No control plane", HAS, "no control plane"],
                 FindingKind::UnreadVolumes => {
                     ["Volumes unverified", HAS, "new volumes that may be blank"]
                 }

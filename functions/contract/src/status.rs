@@ -85,6 +85,9 @@ names! {
         UnreadVolumes = "unread-volumes",
         /// The volumes are blank or stale, and the data is in the copies from another region.
         CopiesNotRestored = "copies-not-restored",
+        /// Too few volumes are attached, and an Auto Scaling group is missing, as after an
+        /// interrupted `kops delete cluster`.
+        NoControlPlane = "no-control-plane",
     }
 }
 

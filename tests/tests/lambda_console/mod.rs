@@ -16,7 +16,7 @@ mod questions;
 mod real_commands;
 mod real_etcd;
 mod recommended_data;
-mod single_node;
+pub(crate) mod single_node;
 mod summary_model;
 mod typed_input;
 mod typed_minute;

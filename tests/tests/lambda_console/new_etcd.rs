@@ -10,7 +10,7 @@ use super::*;
 
 const BOTH: [&str; 2] = ["main", "events"];
 
-/// Returns the events for the new etcd's data and for the earlier data.
+/// Returns the first event for the new etcd's data, and the one for the earlier data.
 #[track_caller]
 fn answers(responses: &[Value]) -> [Value; 2] {
     let question = responses.last().unwrap();
@@ -18,8 +18,11 @@ fn answers(responses: &[Value]) -> [Value; 2] {
         question["suggestion"]["message"].is_string(),
         "{responses:#?}"
     );
-    let answers = events_with(&question["suggestion"]["message"], "at");
-    answers.try_into().expect("there should be two answers")
+    let answers = events_with(&question["suggestion"]["message"], "cluster");
+    let [first, .., last] = &answers[..] else {
+        panic!("there should be two answers");
+    };
+    [first.clone(), last.clone()]
 }
 
 async fn replace_days_ago(site: &SingleNode<'_>, etcd: &str, days: i64) {
@@ -48,13 +51,16 @@ async fn loss_of_events_leaves_a_running_new_main_alone() {
 
 #[tokio::test]
 async fn rollback_of_a_running_new_etcd_takes_a_question() {
-    for (answer, age) in [(0, 1), (1, 10 * DAY + 1)] {
+    // Whoever names a time before the last point wants a rollback in either case.
+    for (at, answer, age) in [(None, 1, 10 * DAY + 1), (Some(hours_ago(2)), 0, DAY)] {
         let account = LocalAws::account();
         let site = SingleNode::create(&account, &["main"]).await;
         replace_days_ago(&site, "main", 10).await;
+        site.add_verified_points("main", NEW, &[DAY]).await;
         site.cluster.attach("main", "a").await;
 
-        let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true});
+        let rollback =
+            json!({"cluster": CLUSTER, "etcd_cluster": "main", "at": at, "replace": true});
         let asked = site.follow(rollback).await;
 
         assert_eq!(site.restored_point("main").await, None);
@@ -63,6 +69,31 @@ async fn rollback_of_a_running_new_etcd_takes_a_question() {
         }
         site.follow(answers(&asked)[answer].clone()).await;
         assert_eq!(site.restored_point("main").await, Some(hours_ago(age)));
+    }
+}
+
+#[tokio::test]
+async fn first_answer_keeps_an_intact_new_etcd_without_a_rollback() {
+    for is_running in [true, false] {
+        let account = LocalAws::account();
+        let site = SingleNode::create(&account, &["main"]).await;
+        site.add_verified_points("main", OLD, &[31]).await;
+        site.add_verified_points("main", NEW, &[30, 1]).await;
+        if is_running {
+            site.cluster.attach("main", "a").await;
+        }
+        let volumes = account.volumes().await;
+        let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true});
+
+        let asked = site.follow(rollback.clone()).await;
+        let said = summary(asked.last().unwrap());
+        assert!(said.contains("`accept_data`"), "{said}");
+        let [keep, _] = answers(&asked);
+        site.console.backup.invoke(keep).await.unwrap();
+
+        assert_eq!(account.volumes().await, volumes);
+        site.follow(rollback).await;
+        assert_eq!(site.restored_point("main").await, Some(hours_ago(1)));
     }
 }
 
@@ -168,8 +199,9 @@ async fn search_among_unverified_points_ends_before_the_question() {
 
     let responses = site.follow(json!({})).await;
 
-    let times = answers(&responses).map(|answer| answer["at"].clone());
-    assert_eq!(times, [hours_ago(1), hours_ago(3 * DAY + 2)]);
+    let [keep, earlier] = answers(&responses);
+    assert_eq!(keep["accept_data"], true);
+    assert_eq!(earlier["at"], hours_ago(3 * DAY + 2));
 }
 
 #[tokio::test]

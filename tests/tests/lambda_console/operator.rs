@@ -24,7 +24,7 @@ pub(crate) struct Invocation {
 }
 
 impl Invocation {
-    pub(super) fn plan(event: Value) -> Self {
+    pub(crate) fn plan(event: Value) -> Self {
         Self {
             function: "plan".to_owned(),
             event,

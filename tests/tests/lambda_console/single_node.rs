@@ -113,7 +113,7 @@ impl<'a> SingleNode<'a> {
 }
 
 /// Returns the events in a message that have this field.
-pub(super) fn events_with(message: &Value, field: &str) -> Vec<Value> {
+pub(crate) fn events_with(message: &Value, field: &str) -> Vec<Value> {
     let mut rest = message.as_str().unwrap();
     let mut events = Vec::new();
     while let Some(start) = rest.find("{\"") {

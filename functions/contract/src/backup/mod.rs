@@ -320,6 +320,9 @@ names! {
         /// The point existed when a quorum of the members got blank volumes. It is kept until a
         /// valid point is 30 days after that, and 31 days after this one.
         BeforeBlankVolumes = "before-blank-volumes",
+        /// Too few volumes are attached for a quorum, and the point would stay without the last two
+        /// hours' points, or is one of them. The nodes may have been stopped to restore it.
+        ClusterStopped = "cluster-stopped",
         /// The point was found corrupt, or has a flaw. It is kept for as long as a good point would
         /// be, so that such a finding never causes an earlier deletion.
         WouldStayIfSound = "would-stay-if-sound",

@@ -20,7 +20,7 @@ use crate::model::inventory::exemption::clusters_stopped_for_restore;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::new_snapshot::BackupTrigger;
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
+use crate::model::inventory::state::{EtcdClusterState, PruneConditions, PruneRun};
 use crate::model::members::HealthSignals;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
@@ -66,7 +66,11 @@ pub fn plan(
         request,
         settings,
         now,
-        locked: &listing.locked,
+        prune_run: PruneRun {
+            is_scheduled: request.trigger != BackupTrigger::Manual,
+            locked: &listing.locked,
+            retired: &listing.retired,
+        },
         locks_unknown: listing.locks_error.is_some(),
     };
     let mut etcd_clusters = Vec::new();
@@ -123,7 +127,7 @@ struct BackupPlanner<'a> {
     request: &'a BackupRunRequest,
     settings: &'a BackupSettings,
     now: Timestamp,
-    locked: &'a BTreeSet<SnapshotId>,
+    prune_run: PruneRun<'a>,
     /// Whether the locked snapshots could not be listed.
     locks_unknown: bool,
 }
@@ -158,7 +162,7 @@ impl BackupPlanner<'_> {
         if paused == Some(KeepReason::DoubtfulSnapshots) {
             warnings.push(warnings::paused_by_untrusted_snapshots(etcd_cluster));
         }
-        let prune = state.plan_prune(paused, self.locked, self.settings);
+        let prune = state.plan_prune(paused, self.prune_run, self.settings);
         if let Some(reason) = &prune.stuck_reason {
             let message = format!("{etcd_cluster}: nothing can be pruned: {reason}");
             warnings.push(etcd_cluster.warning(WarningType::PruningPaused, message));

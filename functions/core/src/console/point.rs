@@ -249,6 +249,7 @@ fn keep_reason_label(reason: KeepReason) -> &'static str {
         KeepReason::DataReplaced => "last point before etcd's data was replaced",
         KeepReason::ReplacementData => "first point with new data",
         KeepReason::BeforeBlankVolumes => "from before the members got blank volumes",
+        KeepReason::ClusterStopped => "kept longer while the cluster is stopped",
         KeepReason::WouldStayIfSound => "kept as long as an intact point would be",
         KeepReason::MayBeLastGood => "may be the last point before a loss",
         KeepReason::ShowsDamage => "shows where damage began",

@@ -7,14 +7,12 @@ use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::copy::CopyStatus;
 use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::status::Status;
-use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::health::HealthAssessor;
 use super::health_report::HealthReport;
 use super::report::statuses;
-use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -22,14 +20,12 @@ use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::ignored::NotFoundHints;
 use crate::model::inventory::list::listed_point;
 use crate::model::inventory::listing::Ec2Listing;
-use crate::model::inventory::state::{EtcdClusterState, PruneConditions};
+use crate::model::inventory::state::{EtcdClusterState, PruneConditions, PruneRun};
 use crate::model::lineage::late_undo::late_undo_warnings;
-use crate::model::members::MembershipHealth;
 use crate::model::point::retention::KeepReason;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::backup_tags::etcd_cluster_digest;
 use crate::model::snapshot::provenance::UntrustedSnapshot;
-use crate::model::trial;
 
 /// The detailed state of all etcd clusters in a scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -85,6 +81,11 @@ pub fn assess(
     let assessor = HealthAssessor::new(listing, scope, settings.interval, now)
         .with_required_tags(&settings.required_tags);
     let states = assessor.states();
+    let next_backup = PruneRun {
+        is_scheduled: true,
+        locked: &listing.locked,
+        retired: &listing.retired,
+    };
     let mut etcd_clusters = Vec::new();
     for (state, health) in states.iter().zip(assessor.assess_all(&states)) {
         let paused = state.prune_pause_reason(PruneConditions {
@@ -93,7 +94,7 @@ pub fn assess(
             locks_unknown: listing.locks_error.is_some(),
         });
         let mut reasons: BTreeMap<Slot, BTreeSet<KeepReason>> = state
-            .plan_prune(paused, &listing.locked, settings)
+            .plan_prune(paused, next_backup, settings)
             .points
             .into_iter()
             .map(|point| (point.slot, point.reasons))
@@ -114,20 +115,7 @@ pub fn assess(
     }
     etcd_clusters.sort_by(|a, b| a.health.urgency.cmp(&b.health.urgency));
     let copies = CopyInventory::new(&listing.snapshots.copies, scope, now);
-    let mut warnings = warnings(listing, scope, &states, &copies);
-    let seems_healthy = etcd_clusters
-        .iter()
-        .all(|details| !details.health.need.requires_action());
-    // The missing-group warning advises running kops, which is safe only if no etcd cluster needs a
-    // restore. That is known only if the scope includes all etcd clusters.
-    let covers_all_etcd_clusters = scope.etcd_cluster.is_none();
-    if seems_healthy && covers_all_etcd_clusters && listing.groups_error.is_none() {
-        warnings.extend(
-            states
-                .iter()
-                .find_map(|state| missing_group_warning(listing, state)),
-        );
-    }
+    let warnings = warnings(listing, scope, &states, &copies);
     let histories = copies.histories.iter();
     Assessment {
         etcd_clusters,
@@ -206,35 +194,6 @@ fn groups_warning(listing: &Ec2Listing, states: &[EtcdClusterState<'_>]) -> Opti
         state.etcd_cluster
     );
     Some(Warning::new(WarningType::GroupsUnknown, message))
-}
-
-/// Warns if too few volumes are attached for a quorum and an Auto Scaling group is missing. The
-/// `backup` alarm fires immediately in this case. The diagnosis is slower: with no group to
-/// inspect, it needs hours of `verify` results to conclude that no node is starting.
-fn missing_group_warning(listing: &Ec2Listing, state: &EtcdClusterState<'_>) -> Option<Warning> {
-    let MembershipHealth {
-        etcd_cluster,
-        member_list,
-        ..
-    } = &state.health;
-    let cluster = &etcd_cluster.cluster;
-    let detached = state.health.detached();
-    let lacks_group = member_list
-        .volumes
-        .iter()
-        .any(|(_, volume)| listing.signals().lacks_group_and_node(cluster, volume));
-    if trial::is_trial_cluster(cluster.as_str())
-        || !lacks_group
-        || state.health.has_quorum_without(detached.len())
-    {
-        return None;
-    }
-    let message = text![
-        "{etcd_cluster} has too few attached volumes, and an Auto Scaling group is missing. \
-         Unless a node is starting or you failed over: ",
-        commands::kops("update", cluster, &["--yes"])
-    ];
-    Some(etcd_cluster.warning(WarningType::GroupsUnknown, message))
 }
 
 /// Returns the untrusted snapshots whose tags or description refer to this etcd cluster.

@@ -12,6 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::after_restore::{closing_steps, introduce_steps, lacks_members, partial_undo_step};
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
+use super::missing_groups::add_missing_groups;
 use super::need::Symptoms;
 use super::next_steps::{StageObstacles, next_steps};
 use super::restart::Restart;
@@ -139,6 +140,10 @@ impl<'a> HealthAssessor<'a> {
             on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
             self.add_steps(&mut report, state, diagnosis, &on_nodes);
             add_failover(&mut report, &standby);
+            // Another etcd cluster's steps come first, because kops would give it blank volumes.
+            if on_nodes.iter().all(|(_, other)| other.need.is_none()) {
+                add_missing_groups(&mut report, diagnosis.health, self.listing.signals());
+            }
             reports.push(report);
         }
         reports

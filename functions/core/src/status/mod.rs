@@ -8,6 +8,7 @@ mod after_restore;
 mod alarm;
 mod health;
 mod health_report;
+mod missing_groups;
 mod need;
 mod restart;
 mod restore_offer;

@@ -311,7 +311,10 @@ pub(crate) async fn for_list(
         .extend(observed.status_checks.warning());
     match groups {
         Ok(groups) => observed.groups = groups,
-        Err(error) => observed.parse_warnings.push(groups_warning(&error)),
+        Err(error) => {
+            observed.parse_warnings.push(groups_warning(&error));
+            observed.groups_error = Some(error.to_string());
+        }
     }
     Ok(ListObservation {
         observed,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use regex_lite::Regex;
 use scenarios::cli::CommandOutput;
 use scenarios::control_plane::STATE_BUCKET;
+use scenarios::dashboard::Dashboard;
 use scenarios::{LocalAccount, LocalAws, clock, stack};
 use serde_json::{Value, json};
 
@@ -14,6 +15,8 @@ use super::journey::Journey;
 use super::second_looks::backed_up_node;
 use super::test_tab::BOTH;
 use crate::etcds::CLUSTER;
+use crate::lambda_console::operator::Invocation;
+use crate::lambda_console::single_node::events_with;
 
 const MANUAL: &str = include_str!("../../../../docs/restore.md");
 const DELETION: &str = "Restore a deleted cluster";
@@ -102,8 +105,10 @@ async fn restore_and_start(
 ) -> Value {
     let mut event: Value = serde_json::from_str(&blocks(heading, "json").pop().unwrap()).unwrap();
     event["at"] = json!(at);
-    let planned = journey.send("plan", &event).await;
-    let applied = journey.follow(&planned).await;
+    let mut applied = journey.send("plan", &event).await;
+    while applied["undo"].is_null() {
+        applied = journey.follow(&applied).await;
+    }
 
     start_nodes(journey, &applied).await;
 
@@ -176,6 +181,42 @@ async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
         .add_group("master-a.masters", &["k8s.io/role/master"], stopped)
         .await;
     restore_and_start(&mut journey, &account, DELETION, deleted_at.trim()).await;
+}
+
+#[tokio::test]
+async fn interrupted_deletion_is_reported_and_its_volumes_are_kept() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    journey.stop_nodes().await;
+    let gone = json!({"is_gone": true});
+    journey.plane.change_groups("master-", gone).await;
+    journey.note("The groups are deleted, and the volumes are intact.");
+
+    let status = journey.send("plan", &json!({})).await;
+    for etcd in status["etcd_clusters"].as_array().unwrap() {
+        assert_eq!(etcd["finding"], "no-control-plane");
+    }
+    let dashboard = Dashboard::start(&account).await;
+    let page = dashboard.open(CLUSTER, "main").await;
+    journey.show("open the page of main", page).await;
+
+    let zone = &journey.plane.kops.get("main", "a").zone;
+    let stopped = json!({"zones": [zone], "min": 0, "max": 0, "desired": 0});
+    let roles = ["k8s.io/role/master"];
+    journey
+        .plane
+        .add_group("master-a.masters", &roles, stopped)
+        .await;
+    journey.note("kops creates the groups.");
+    let mut event: Value = serde_json::from_str(&blocks(DELETION, "json").remove(0)).unwrap();
+    event["at"] = json!(clock::now().strftime("%F %R").to_string());
+    let asked = journey.send("plan", &event).await;
+
+    assert!(asked["apply"].is_null());
+    assert_eq!(Invocation::named_in(&asked), None);
+    insta::assert_snapshot!(journey.transcript());
+    let answer = events_with(&asked["suggestion"]["message"], "replace").remove(0);
+    assert!(journey.send("plan", &answer).await["apply"].is_object());
 }
 
 #[tokio::test]

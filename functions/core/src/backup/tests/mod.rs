@@ -22,6 +22,7 @@ mod sanitization;
 mod slots;
 mod snapshot_order;
 mod snapshot_tags;
+mod stopped;
 mod tampering;
 mod token_bucket;
 mod verdicts;

@@ -14,6 +14,7 @@ use crate::model::inventory::prune::PruneProtections;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::{increasing_policy_pairs, policies};
+use crate::model::raft::verdict::Verdict;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Pending};
@@ -160,6 +161,12 @@ proptest! {
                 other.state == Error && other.volume.id == failed.volume.id && is_later
             })
         };
+        let has_last_snapshot = |point: &RecoveryPoint| {
+            point.snapshots.iter().any(|own| {
+                let mut later = points.iter().filter(|it| it.slot > point.slot).flat_map(|it| &it.snapshots);
+                !later.any(|it| it.volume.id == own.volume.id && it.state == Completed && it.verdict() == Some(Verdict::Ok))
+            })
+        };
         for point in points.iter().filter(|point| !point.is_pinned() && point.slot != slot) {
             let is_older = newest.is_some_and(|newest| newest > point.slot);
             let is_a_day_older = newest.is_some_and(|newest| newest.since(point.slot).as_hours() >= 24);
@@ -168,6 +175,8 @@ proptest! {
                     (Error, _) => is_older || has_later_failure(snapshot),
                     // The policy counts a quorum like a complete point.
                     (Completed, PointState::Partial) if is_a_day_older && has_quorum(point) => continue,
+                    // It may have a survivor's last data.
+                    (Completed, PointState::Partial) if is_a_day_older && has_last_snapshot(point) => continue,
                     (Completed, PointState::Partial) => is_a_day_older,
                     (Completed, PointState::Pending) => false,
                     _ => continue,

@@ -42,6 +42,8 @@ pub(crate) struct DataEntry {
     pub flaw: Option<Text>,
     pub(super) is_degraded: bool,
     pub(super) is_shrunk: bool,
+    /// Whether `verify` has found intact data on its members, but they are too few for a quorum.
+    pub is_intact_minority: bool,
     /// Whether the point is unverified, and too many of its volumes were damaged before.
     pub(super) follows_damage: bool,
     /// The recovery point that has the same data: this one, or the one that it was copied from.
@@ -93,6 +95,7 @@ impl DataEntry {
             flaw: None,
             is_degraded: false,
             is_shrunk: false,
+            is_intact_minority: false,
             follows_damage: false,
             original: None,
             follows_blank_volumes: false,
@@ -131,6 +134,12 @@ impl DataEntry {
             (DataNeed::Repair, _) => "etcd would not start from it",
             (DataNeed::Consent { .. } | DataNeed::Retagging, _) => "it is not trusted",
             (DataNeed::Quorum, _) if self.is_shrunk => "it has fewer members than earlier points",
+            (DataNeed::Quorum, _) if self.is_intact_minority => {
+                let members = humanize::members(self.members.keys());
+                return Some(text![
+                    "it is intact only for {members}, so it takes `export` to restore its data"
+                ]);
+            }
             (DataNeed::Quorum, _) => "it has no usable quorum",
             (DataNeed::Nothing, _) if self.members.len() == self.member_count => return None,
             (DataNeed::Nothing, _) => {

@@ -11,6 +11,7 @@ use crate::model::point::divergence::Divergences;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::known_flaw;
 use crate::model::point::survivor::is_survivor_point;
+use crate::model::raft::quorum;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Returns the entries for the points, newest first.
@@ -35,6 +36,8 @@ pub(super) fn entries(
             snapshot: snapshot.id.clone(),
             zone: Some(snapshot.volume.zone.clone()),
         };
+        let member_count = point.expected_members().len();
+        let is_ok = |snapshot: &&ManagedSnapshot| snapshot.verdict() == Some(Verdict::Ok);
         entries.push(DataEntry {
             time: point.slot.time(),
             last_start: last_start.unwrap_or(point.slot.time()),
@@ -43,13 +46,15 @@ pub(super) fn entries(
                 .all_snapshots()
                 .map(|snapshot| snapshot.id.clone())
                 .collect(),
-            member_count: point.expected_members().len(),
+            member_count,
             need,
             flaw: known_flaw(point),
             is_degraded: usable
                 .values()
                 .any(|snapshot| snapshot.verdict() == Some(Verdict::Degraded)),
             is_shrunk: point.shrunk,
+            is_intact_minority: (1..quorum(member_count)).contains(&usable.len())
+                && usable.values().all(is_ok),
             follows_damage: verdicts.damages_quorum(point, usable.values().copied()),
             original: Some(point.slot),
             follows_blank_volumes: false,

@@ -2,7 +2,7 @@
 
 use etcd_backup_contract::advice::{Precondition, Text};
 use etcd_backup_contract::humanize::etcd_clusters;
-use etcd_backup_contract::text;
+use etcd_backup_contract::{field, text};
 
 use super::{Answer, AnswerKind, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
@@ -21,61 +21,106 @@ impl DataCatalog {
     }
 }
 
-/// Words the question for these etcd clusters, or for the request's own if there are no `names`.
-/// `answers` are newest first, and `restore` builds the request for each. `acceptances` say how to
-/// accept the new data instead.
-pub(crate) fn data_question<Request: Into<Text>>(
-    names: &[&EtcdCluster],
-    answers: &[Answer],
-    restore: impl Fn(&Answer) -> Request,
-    acceptances: Vec<Text>,
-) -> Text {
-    let mut question = text!["Decide which data you want"];
-    if !names.is_empty() {
-        question.push(text![" for ", etcd_clusters(names)]);
-    }
-    question.push(text![": ", describe_times(answers)]);
+/// The question between etcds, for plans and `recover`.
+pub(crate) struct DataQuestion<'a> {
+    /// The etcd clusters that it is about. Empty if that is only the request's own.
+    pub names: Vec<&'a EtcdCluster>,
+    /// Newest first.
+    pub options: Vec<DataOption>,
+    /// Whether the first option is a new etcd that has run for less than a day.
+    pub is_recent: bool,
+}
 
-    let mut options = Vec::new();
-    for answer in answers {
-        let time = Slot::at(answer.time).readable();
-        options.push(text!["For the data until {time}, ", restore(answer).into()]);
+/// An answer, and how to get its data.
+pub(crate) struct DataOption {
+    pub answer: Answer,
+    /// The request that restores it, unless the volumes already hold it.
+    pub restore: Option<Text>,
+    /// How to accept it, for each etcd cluster that runs it.
+    pub acceptances: Vec<Text>,
+}
+
+impl DataQuestion<'_> {
+    /// Words the question. Its first step, which a summary shows, names every answer.
+    pub(crate) fn ask(&self) -> Text {
+        let mut question = text!["Decide which data you want"];
+        if !self.names.is_empty() {
+            question.push(text![" for ", etcd_clusters(&self.names)]);
+        }
+        question.push(text![": ", self.describe_times()]);
+        if self.options.iter().any(|it| !it.acceptances.is_empty()) {
+            question.push(text![
+                ". ",
+                field!(backup.accept_data),
+                " keeps the etcd in use, and a restore gives the other data"
+            ]);
+        }
+
+        let mut options: Vec<Text> = self.options.iter().map(DataOption::describe).collect();
+        if self.is_recent {
+            question.push(". The new etcd has run for less than a day, and may be empty");
+            options.rotate_left(1);
+            // With more options, the earlier data is a question of its own.
+            if options.len() == 2 {
+                let earlier = options.remove(0);
+                question.push(text![", so the earlier data is recommended. ", earlier]);
+            }
+        }
+        Text::question(question, Text::from_steps(options))
     }
-    if !acceptances.is_empty() {
-        options.push(text![
-            Precondition::DataReplacedOnPurpose,
-            ", you can accept that, which restores nothing"
-        ]);
-        options.extend(acceptances);
+
+    /// Says where each answer's data ends. Only the operator can tell from that which one is empty.
+    fn describe_times(&self) -> String {
+        let mut clauses = Vec::new();
+        let mut new_etcds = 0;
+        for (index, option) in self.options.iter().enumerate() {
+            let Answer { kind, since, time } = option.answer;
+            let time = Slot::at(time).readable();
+            let new_etcd = if new_etcds == 0 {
+                "a new etcd that nobody accepted"
+            } else {
+                "an earlier one"
+            };
+            let clause = match kind {
+                AnswerKind::NewEtcd if option.restore.is_none() => {
+                    let since = Slot::at(since).readable();
+                    format!("{new_etcd} began by {since} and is in use")
+                }
+                AnswerKind::NewEtcd => format!("{new_etcd} has points until {time}"),
+                AnswerKind::LeftBehind => format!("an undo left behind writes up to {time}"),
+                AnswerKind::Replaced if index == 1 => {
+                    format!("the data that it replaced ends at {time}")
+                }
+                AnswerKind::Replaced => format!("the data before them ends at {time}"),
+            };
+            new_etcds += usize::from(kind == AnswerKind::NewEtcd);
+            let is_last = index + 1 == self.options.len();
+            let conjunction = if is_last { "and " } else { "" };
+            clauses.push(format!("{conjunction}{clause}"));
+        }
+        clauses.join(", ")
     }
-    Text::question(question, Text::join(options, ". "))
+}
+
+impl DataOption {
+    fn describe(&self) -> Text {
+        let mut steps = Vec::new();
+        if let Some(restore) = &self.restore {
+            let time = Slot::at(self.answer.time).readable();
+            steps.push(text!["For the data until {time}, ", restore]);
+        }
+        if !self.acceptances.is_empty() {
+            steps.push(text![
+                Precondition::DataReplacedOnPurpose,
+                ", accept that, which restores nothing and discards the earlier data. ",
+                Text::join(&self.acceptances, ". ")
+            ]);
+        }
+        Text::from_steps(steps)
+    }
 }
 
 pub(crate) fn accept_advice(id: &EtcdClusterId) -> Text {
     let name = etcd_clusters([&id.name]);
     text!["To accept the new data of {name}, ", accept_data(id)]
-}
-
-/// Says where each answer's data ends. Only the operator can tell from that which one is empty.
-fn describe_times(answers: &[Answer]) -> String {
-    let mut clauses = Vec::new();
-    let mut new_etcds = 0;
-    for (index, answer) in answers.iter().enumerate() {
-        let clause = match answer.kind {
-            AnswerKind::NewEtcd if new_etcds == 0 => "a new etcd that nobody accepted ran until",
-            AnswerKind::NewEtcd => "an earlier one ran until",
-            AnswerKind::LeftBehind => "an undo left behind writes up to",
-            AnswerKind::Replaced if index == 1 => "the data that it replaced ends at",
-            AnswerKind::Replaced => "the data before them ends at",
-        };
-        new_etcds += usize::from(answer.kind == AnswerKind::NewEtcd);
-        let conjunction = if index + 1 == answers.len() {
-            "and "
-        } else {
-            ""
-        };
-        let time = Slot::at(answer.time).readable();
-        clauses.push(format!("{conjunction}{clause} {time}"));
-    }
-    clauses.join(", ")
 }

@@ -3,7 +3,7 @@
 //! The lost volumes may have been restored from any point, even one that had expired. If no backup
 //! recorded that restore, nothing shows which point the operator wants.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 
@@ -19,16 +19,35 @@ use crate::model::raft::verdict::Verdict;
 /// would exceed `MAX_PRUNE` for long enough to raise the backlog alarm.
 const RELEASE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
 
+/// An etcd cluster's volumes, which may include blank ones that have no snapshot.
+pub(super) struct ListedVolumes<'a> {
+    pub live: &'a [(Member, &'a Volume)],
+    pub retired: &'a [&'a Volume],
+}
+
 /// Returns the points that existed when a quorum got blank volumes, until `newest_usable` is 30 days
-/// later. Only the first such event after a point counts, or a cluster that is recreated daily would
-/// keep all its points.
+/// later.
 pub(super) fn held_points(
     newest_first: &[RecoveryPoint],
-    live: &[(Member, &Volume)],
+    volumes: &ListedVolumes<'_>,
     current_slot: Slot,
     newest_usable: Option<Slot>,
 ) -> Vec<Slot> {
-    let events = find_events(newest_first, live, current_slot);
+    let mut events = find_events(newest_first, volumes.live, current_slot);
+    let mut held = held_by(&events, newest_first, newest_usable);
+    // An earlier event ends a hold sooner, and a node could forge a retired volume's tags.
+    events.extend(find_retired_events(newest_first, volumes.retired));
+    held.extend(held_by(&events, newest_first, newest_usable));
+    held
+}
+
+/// Only the first event after a point counts, or a cluster that is recreated daily would keep all
+/// its points.
+fn held_by(
+    events: &BTreeSet<Slot>,
+    newest_first: &[RecoveryPoint],
+    newest_usable: Option<Slot>,
+) -> Vec<Slot> {
     let mut held = Vec::new();
     for point in newest_first {
         let next_event = events.iter().find(|event| **event > point.slot);
@@ -97,6 +116,34 @@ fn find_events(
     }
     if !members.is_empty() && blank_members.len() >= quorum(members.len()) {
         events.insert(current_slot);
+    }
+    events
+}
+
+/// Returns when each quorum of blank volumes was created that a restore retired before any snapshot.
+fn find_retired_events(newest_first: &[RecoveryPoint], retired: &[&Volume]) -> Vec<Slot> {
+    let has_snapshot = |volume: &Volume| {
+        let mut snapshots = newest_first.iter().flat_map(|point| &point.snapshots);
+        snapshots.any(|it| it.volume.id == volume.id)
+    };
+    let mut by_restore: BTreeMap<&str, Vec<Slot>> = BTreeMap::new();
+    for volume in retired {
+        if let Some(restore) = volume.role().as_replaced().and_then(|it| it.restore)
+            && volume.was_created_blank()
+            && !has_snapshot(volume)
+        {
+            let created = Slot::at(volume.created);
+            by_restore.entry(restore).or_default().push(created);
+        }
+    }
+    let mut events = Vec::new();
+    for created in by_restore.into_values() {
+        if let Some(&event) = created.iter().max()
+            && let Some(before) = newest_first.iter().find(|point| point.slot < event)
+            && created.len() >= quorum(before.expected_members().len())
+        {
+            events.push(event);
+        }
     }
     events
 }

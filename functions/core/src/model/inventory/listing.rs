@@ -23,6 +23,8 @@ use crate::model::recovery::unfinished::ExecutionState;
 pub struct Ec2Listing {
     /// Volumes that have an etcd tag.
     pub volumes: Vec<Volume>,
+    /// The retired volumes that `volumes` leaves out. They can only make pruning keep more.
+    pub retired: Vec<Volume>,
     /// This account's snapshots that have the `etcd-backup/recovery-point` tag or a description
     /// written by this tool.
     pub snapshots: ClassifiedSnapshots,

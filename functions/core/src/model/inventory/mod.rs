@@ -34,6 +34,7 @@ mod blank_volumes;
 pub mod copies;
 pub mod list;
 pub mod prune;
+mod stopped;
 
 // The tags and description of a new snapshot.
 pub mod new_snapshot;

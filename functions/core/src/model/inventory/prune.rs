@@ -6,11 +6,13 @@ use std::fmt;
 use etcd_backup_contract::backup::PrunedReport;
 use jiff::SignedDuration;
 
-use super::blank_volumes::held_points;
+use super::blank_volumes::{ListedVolumes, held_points};
 use super::restorable::{RestorablePoints, complete_points};
+use super::stopped::split_at_lag;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::ids::{Member, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
 use crate::model::lineage::LineageSources;
 use crate::model::point::deletion::{ASSUME_DELETED_AFTER, accepted_at};
 use crate::model::point::divergence::Divergences;
@@ -19,6 +21,7 @@ use crate::model::point::grouping::exclude_leftovers;
 use crate::model::point::recovery_point::{MEMBER_REMOVAL_GRACE_PERIOD, PointState, RecoveryPoint};
 use crate::model::point::retention::RetentionPolicy;
 use crate::model::point::retention::{KeepReason, REPLACEMENT_RETENTION, apply_retention};
+use crate::model::point::survivor::last_points_of_survivors;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 
 /// A partial point is deleted once it is this much older than the latest valid point.
@@ -142,6 +145,10 @@ pub(crate) struct PruneProtections<'a> {
     pub newest_quorum: Option<Slot>,
     /// Locked snapshots. Their points are kept in full.
     pub locked: BTreeSet<&'a SnapshotId>,
+    /// The volumes that restores have retired from this etcd cluster.
+    pub retired: Vec<&'a Volume>,
+    /// Whether pruning lags, because the cluster may have been stopped for a restore.
+    pub is_stopped: bool,
 }
 
 /// Plans pruning for one etcd cluster. `points` must be sorted newest first and include leftover
@@ -153,15 +160,22 @@ pub(crate) fn plan_prune(
     max_prune: usize,
     protections: &PruneProtections<'_>,
 ) -> PrunePlan {
-    let newest_complete = points.iter().find(|point| point.is_valid());
-    let newest_complete = newest_complete.map(|point| point.slot);
-    let mut keep_reasons = keep_reasons(points, current_slot, newest_complete, policy, protections);
+    let newest_complete = newest_valid(points);
+    let mut kept = keep_reasons(points, current_slot, policy, protections);
+    if protections.is_stopped && protections.paused.is_none() {
+        let (recent, earlier) = split_at_lag(points);
+        let mut kept_earlier = keep_reasons(earlier, current_slot, policy, protections);
+        kept_earlier.retain(|_, reasons| !reasons.is_empty());
+        let recent = recent.iter().map(|point| point.slot);
+        let lagging = recent.chain(kept_earlier.into_keys());
+        keep_if_expired(&mut kept, lagging, KeepReason::ClusterStopped);
+    }
     let latest_failures = latest_failures(points);
 
     let mut plan = PrunePlan::default();
     let mut candidates = Vec::new();
     for point in points {
-        let mut reasons = keep_reasons.remove(&point.slot).unwrap_or_default();
+        let mut reasons = kept.remove(&point.slot).unwrap_or_default();
         let mut expired =
             expired_snapshots(point, points, &reasons, newest_complete, &latest_failures);
         if let Some(paused) = protections.paused
@@ -202,14 +216,18 @@ pub(crate) fn plan_prune(
     plan
 }
 
+fn newest_valid(newest_first: &[RecoveryPoint]) -> Option<Slot> {
+    Some(newest_first.iter().find(|point| point.is_valid())?.slot)
+}
+
 /// Returns why each point is kept.
 fn keep_reasons(
     points: &[RecoveryPoint],
     current_slot: Slot,
-    newest_complete: Option<Slot>,
     policy: &RetentionPolicy,
     protections: &PruneProtections<'_>,
 ) -> BTreeMap<Slot, BTreeSet<KeepReason>> {
+    let newest_complete = newest_valid(points);
     let decisions = apply_retention(&complete_points(points), policy).into_iter();
     let mut kept: BTreeMap<_, _> = decisions.map(|it| (it.slot, it.reasons)).collect();
     let for_history = history_slots(points);
@@ -248,15 +266,30 @@ fn keep_reasons(
         now: current_slot.time(),
     };
     restorable.add_keep_reasons(policy, &mut kept);
-    // This comes last, so that no other rule relies on a point that is only held for a while.
-    let live = protections.lineage.members;
-    for slot in held_points(restorable.points, live, current_slot, newest_usable) {
+    // These come last, so that no other rule relies on a point that is only held for a while.
+    let survivors = last_points_of_survivors(restorable.points, newest_usable);
+    keep_if_expired(&mut kept, survivors, KeepReason::VolumeReplaced);
+    let volumes = ListedVolumes {
+        live: protections.lineage.members,
+        retired: &protections.retired,
+    };
+    let held = held_points(restorable.points, &volumes, current_slot, newest_usable);
+    keep_if_expired(&mut kept, held, KeepReason::BeforeBlankVolumes);
+    kept
+}
+
+/// Gives this reason to those of the points that have no other.
+fn keep_if_expired(
+    kept: &mut BTreeMap<Slot, BTreeSet<KeepReason>>,
+    slots: impl IntoIterator<Item = Slot>,
+    reason: KeepReason,
+) {
+    for slot in slots {
         let reasons = kept.entry(slot).or_default();
         if reasons.is_empty() {
-            reasons.insert(KeepReason::BeforeBlankVolumes);
+            reasons.insert(reason);
         }
     }
-    kept
 }
 
 /// Returns whether the point records an operator's confirmation that the cluster was deleted

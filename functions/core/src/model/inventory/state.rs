@@ -17,6 +17,7 @@ use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
 use crate::model::ec2::slot::Slot;
+use crate::model::ec2::volume::Volume;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::members::data::latest_point_with_data;
@@ -31,6 +32,7 @@ use crate::model::point::retention::KeepReason;
 use crate::model::recovery::history;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
+use crate::model::restore_tags::retirement::was_retired_from;
 use crate::model::restores::in_progress::InProgressRestore;
 use crate::model::settings::BackupSettings;
 
@@ -144,6 +146,16 @@ pub(crate) struct PruneConditions {
     pub has_member_problem: bool,
     /// Whether the locked snapshots could not be listed.
     pub locks_unknown: bool,
+}
+
+/// The run for which pruning is planned.
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct PruneRun<'a> {
+    /// Whether no operator asked for it, so that it may fall into the middle of a restore.
+    pub is_scheduled: bool,
+    pub locked: &'a BTreeSet<SnapshotId>,
+    /// See [`Ec2Listing::retired`](super::listing::Ec2Listing::retired).
+    pub retired: &'a [Volume],
 }
 
 impl<'a> EtcdClusterState<'a> {
@@ -415,9 +427,11 @@ impl<'a> EtcdClusterState<'a> {
     pub(crate) fn plan_prune(
         &self,
         paused: Option<KeepReason>,
-        locked: &BTreeSet<SnapshotId>,
+        run: PruneRun<'_>,
         settings: &BackupSettings,
     ) -> PrunePlan {
+        let listed = self.health.signals.volumes.iter().chain(run.retired);
+        let retired = listed.filter(|volume| was_retired_from(volume, &self.etcd_cluster));
         let divergences = Divergences::find(&self.points, self.health.signals.volumes);
         let protections = PruneProtections {
             paused,
@@ -440,7 +454,9 @@ impl<'a> EtcdClusterState<'a> {
                 members: &self.health.member_list.volumes,
                 ..self.lineage_sources()
             },
-            locked: locked.iter().collect(),
+            locked: run.locked.iter().collect(),
+            retired: retired.collect(),
+            is_stopped: run.is_scheduled && !self.health.has_quorum_on(Volume::is_attached),
             ..PruneProtections::default()
         };
         let (policy, max_prune) = (&settings.policy, settings.max_prune);

@@ -189,6 +189,11 @@ impl Lineage {
         last.is_some_and(|last| self.branch(Some(last.slot.time())).ends_in_new_etcd())
     }
 
+    /// Returns whether a quorum of the volumes holds etcd's current data, undamaged.
+    pub(crate) fn is_intact(&self) -> bool {
+        self.is_intact
+    }
+
     /// Returns whether a quorum still holds a new etcd that only the operator may roll back.
     pub(crate) fn has_intact_rival(&self) -> bool {
         let rival = self.branch(None).rival();

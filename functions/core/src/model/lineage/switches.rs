@@ -4,7 +4,7 @@
 //! No tag says when the members moved: each time is recorded before the old volumes lose their tags.
 //! A backup in between still snapshots those, and must not look like a move back to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use etcd_backup_contract::recover::Way;
@@ -98,7 +98,7 @@ pub(super) fn find_switches<'a>(
             let retired_at = restored.iter().filter_map(|it| it.retired_at()).min();
             let latest = retired_at.map_or(Timestamp::MAX, Slot::time);
             let origins: Vec<_> = restored.into_iter().map(VolumeOrigin::from).collect();
-            let time = date_restore(&origins, created..=latest, points);
+            let time = date_restore(&origins, created..=latest, points, volumes);
             switches.push((time, Switch::Restore(origins)));
         }
     }
@@ -108,24 +108,34 @@ pub(super) fn find_switches<'a>(
 }
 
 /// Returns when restored volumes came into use, within `possible`: no earlier than the last snapshot
-/// of other volumes before their own first point.
+/// of older volumes before their own first point.
 pub(super) fn date_restore(
     restored: &[VolumeOrigin<'_>],
     possible: RangeInclusive<Timestamp>,
     points: &[RecoveryPoint],
+    volumes: &[Volume],
 ) -> Timestamp {
+    let earliest = *possible.start();
     let is_restored =
         |snapshot: &ManagedSnapshot| restored.iter().any(|it| *it.id == snapshot.volume.id);
     let own_points = points
         .iter()
         .filter(|point| point.snapshots.iter().any(is_restored));
     let first_own = own_points.map(RecoveryPoint::started).min();
+
+    // Newer volumes belong to a later restore, which has been undone since.
     let snapshots = points.iter().flat_map(|point| &point.snapshots);
-    let last_of_others = snapshots
+    let backed_up = snapshots.clone().filter(|it| it.started < earliest);
+    let listed = volumes.iter().filter(|it| it.created < earliest);
+    let mut older: BTreeSet<&VolumeId> = backed_up.map(|it| &it.volume.id).collect();
+    older.extend(listed.map(|it| &it.id));
+
+    let last_of_older = snapshots
+        .filter(|snapshot| older.contains(&snapshot.volume.id))
         .map(|snapshot| snapshot.started)
         .filter(|started| possible.contains(started) && first_own.is_none_or(|own| *started < own))
         .max();
-    last_of_others.unwrap_or(*possible.start())
+    last_of_older.unwrap_or(earliest)
 }
 
 /// Returns when an undo took a restored volume out of use. One that still has the tags of its
@@ -216,7 +226,7 @@ fn recorded_switches<'a>(
     // The old volumes have no tags by then, so only a backup that was running can still snapshot them.
     let latest = undone.map_or(Timestamp::MAX, |undone| undone.max(started));
     let latest = latest.min(started + MAX_BACKUP_DURATION);
-    let time = date_restore(&restored, started..=latest, points);
+    let time = date_restore(&restored, started..=latest, points, volumes);
     let restore = (time, Switch::Restore(restored));
     [restore].into_iter().chain(undo).collect()
 }

@@ -125,9 +125,9 @@ pub(super) fn stray_volumes(
     let latest: Vec<&ManagedSnapshot> = volumes
         .filter_map(|(member, volume)| latest_inspected_snapshot(points, member, &volume.id))
         .collect();
-    let cluster_id = |snapshot: &ManagedSnapshot| snapshot.position()?.cluster;
-    let ids: BTreeSet<u64> = latest.iter().copied().filter_map(cluster_id).collect();
-    if ids.len() <= 1 {
+    // The peers that a member differed from may have been lost since.
+    let has_mixed_point = || points.iter().any(|it| has_several_etcds(&it.snapshots));
+    if !has_several_etcds(latest.iter().copied()) && !has_mixed_point() {
         return BTreeSet::new();
     }
     let lineage = Lineage::without_volumes(points, LineageSources::default());
@@ -139,6 +139,12 @@ pub(super) fn stray_volumes(
         .filter(|snapshot| lineage.is_stray(snapshot.slot, &snapshot.member_ref.member))
         .map(|snapshot| snapshot.volume.id.clone())
         .collect()
+}
+
+fn has_several_etcds<'s>(snapshots: impl IntoIterator<Item = &'s ManagedSnapshot>) -> bool {
+    let snapshots = snapshots.into_iter();
+    let ids: BTreeSet<u64> = snapshots.filter_map(|it| it.position()?.cluster).collect();
+    ids.len() > 1
 }
 
 /// Returns whether a volume that counts as blank could hold etcd data. Either `verify` has never

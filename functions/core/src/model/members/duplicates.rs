@@ -9,6 +9,7 @@ use super::member_list::MemberList;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
+use crate::model::lineage::switches::undone_at;
 use crate::model::lineage::{Lineage, LineageSources, MAX_IGNORED_RUN};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::recovery::record::RecoveryRecord;
@@ -41,11 +42,23 @@ impl<'a> MemberList<'a> {
         if let [only] = volumes {
             return DuplicateChoice::Keep(only);
         }
+        let mut candidates = volumes.to_vec();
+        candidates.retain(|volume| undone_at(volume).is_none());
+        if let [put_back] = candidates[..] {
+            return find_divergence(put_back, volumes, points)
+                .unwrap_or(DuplicateChoice::Keep(put_back));
+        }
         // The last backup rules out the volumes that the member had left by then, and blank ones.
         let last = last_sole_backup(member, self.own_points(points));
         let is_backed_up = |volume: &Volume| last.is_some_and(|last| last.volume.id == volume.id);
-        let mut candidates = volumes.to_vec();
         if let Some(last) = last {
+            let backed_up = volumes.iter().find(|volume| is_backed_up(volume));
+            let has_returned = |old: &&Volume| {
+                backed_up.is_some_and(|restored| may_be_put_back(old, restored, last, points))
+            };
+            if candidates.iter().any(has_returned) {
+                return DuplicateChoice::Unknown;
+            }
             candidates.retain(|volume| {
                 let has_come_with_data =
                     !volume.was_created_blank() && volume.created > last.started;
@@ -90,6 +103,26 @@ fn last_sole_backup<'p>(
         .filter(|point| branch.continuity(point.slot).is_wanted())
         .filter(|point| !point.ambiguous_members().contains(member))
         .find_map(|point| point.started_snapshots().get(member).copied())
+}
+
+/// Returns whether an undo may have put `old` back since the `last` backup, which is of `restored`.
+/// Terraform removes the tags that would tell, but an undo needs detached volumes.
+fn may_be_put_back(
+    old: &Volume,
+    restored: &Volume,
+    last: &ManagedSnapshot,
+    points: &[RecoveryPoint],
+) -> bool {
+    let mut snapshots = points.iter().flat_map(|point| &point.snapshots);
+    let had_data = snapshots.any(|it| it.volume.id == old.id && !it.is_corrupt());
+    let has_stayed_attached = restored
+        .attached_since
+        .is_some_and(|since| since <= last.started);
+    restored.snapshot.is_some()
+        && old.created < restored.created
+        && had_data
+        && !old.is_retired()
+        && !has_stayed_attached
 }
 
 /// Returns whether the volume has been attached for as long as any other candidate has existed.

@@ -1,15 +1,20 @@
-//! The snapshots that a recovery takes of surviving members. They look like a partial recovery
-//! point, but no backup has failed.
+//! The snapshots of members that outlived their peers. They form partial recovery points, and may
+//! have the only copy of the last writes.
+
+use std::collections::BTreeSet;
 
 use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
-use super::recovery_point::RecoveryPoint;
+use super::recovery_point::{PointState, RecoveryPoint};
+use super::retention::REPLACEMENT_RETENTION;
 use super::time_limit::is_within_time_limit;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::quorum;
+use crate::model::raft::verdict::Verdict;
 use crate::model::restore_tags::id::RestoreId;
+use crate::model::snapshot::SnapshotState;
 
 /// Returns whether a recovery took all of the point's snapshots, and they are too few to restore.
 pub(crate) fn is_survivor_point(point: &RecoveryPoint) -> bool {
@@ -18,6 +23,34 @@ pub(crate) fn is_survivor_point(point: &RecoveryPoint) -> bool {
         .iter()
         .all(|snapshot| RestoreId::parse(&snapshot.request).is_ok());
     is_from_recovery && point.started_snapshots().len() < quorum(point.expected_members().len())
+}
+
+/// Returns the partial points of the last 30 days that have a volume's last snapshot with intact
+/// data, or the last one that may have.
+pub(crate) fn last_points_of_survivors(
+    newest_first: &[RecoveryPoint],
+    newest_usable: Option<Slot>,
+) -> Vec<Slot> {
+    let is_recent = |point: &&RecoveryPoint| {
+        newest_usable.is_none_or(|newest| newest.since(point.slot) < REPLACEMENT_RETENTION)
+    };
+    let (mut seen, mut seen_intact) = (BTreeSet::new(), BTreeSet::new());
+    let mut slots = Vec::new();
+    for point in newest_first.iter().take_while(is_recent) {
+        let mut has_last_snapshot = false;
+        for snapshot in &point.snapshots {
+            if snapshot.state == SnapshotState::Completed && !snapshot.is_corrupt() {
+                has_last_snapshot |= seen.insert(&snapshot.volume.id);
+            }
+            if snapshot.verdict() == Some(Verdict::Ok) {
+                has_last_snapshot |= seen_intact.insert(&snapshot.volume.id);
+            }
+        }
+        if has_last_snapshot && point.state() == PointState::Partial {
+            slots.push(point.slot);
+        }
+    }
+    slots
 }
 
 /// Warns about a survivor's snapshot that is newer than the selected point and has outlived its

@@ -13,10 +13,9 @@ use jiff::Timestamp;
 use super::outcome::{ProposalError, refuse_if_any};
 use super::proposer::Proposer;
 use super::target::RecoveryTarget;
-use crate::model::catalog::question::{accept_advice, data_question};
+use crate::model::catalog::question::{DataOption, DataQuestion, accept_advice};
 use crate::model::catalog::{Answer, AnswerKind};
 use crate::model::ec2::commands;
-use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::slot::Slot;
 use crate::model::lineage::replacement::DataReplacement;
 use crate::model::point::advice::verify_to_compare;
@@ -126,17 +125,33 @@ fn find_replacement(
 /// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
 fn question(group: &[ReplacedData<'_>], proposer: &Proposer<'_>) -> Option<Refusal> {
     let cluster = &group.first()?.points.etcd_cluster.cluster;
-    let names: Vec<&EtcdCluster> = group.iter().map(|it| it.points.name()).collect();
-    let listed: Vec<&str> = names.iter().map(|name| name.as_str()).collect();
-    let roll_back = |answer: &Answer| Recover {
-        etcd_cluster: Some(listed.join(",")),
-        at: Some(answer.time),
-        replace: true,
-        kms_key: proposer.request.kms_key.clone(),
-        ..commands::recover(cluster)
+    let mut options = Vec::new();
+    for (index, answer) in answers(group)?.into_iter().enumerate() {
+        let is_current = index == 0;
+        let needed = group
+            .iter()
+            .filter(|it| !is_current || !it.points.lineage().is_intact());
+        let names: Vec<&str> = needed.map(|it| it.points.name().as_str()).collect();
+        let roll_back = Recover {
+            etcd_cluster: Some(names.join(",")),
+            at: Some(answer.time),
+            replace: true,
+            kms_key: proposer.request.kms_key.clone(),
+            ..commands::recover(cluster)
+        };
+        let accepted = group.iter().filter(|_| is_current);
+        options.push(DataOption {
+            answer,
+            restore: (!names.is_empty()).then(|| roll_back.into()),
+            acceptances: accepted.map(accept_data_advice).collect(),
+        });
+    }
+    let question = DataQuestion {
+        names: group.iter().map(|it| it.points.name()).collect(),
+        options,
+        is_recent: group.iter().all(|it| it.points.lineage().has_fresh_wipe()),
     };
-    let acceptances = group.iter().map(accept_data_advice).collect();
-    let message = data_question(&names, &answers(group)?, roll_back, acceptances);
+    let message = question.ask();
     let copies = group.first()?.points.copies_warning(None, proposer.now);
     Some(Refusal::new(RefusalKind::NoSuchRecoveryPoint, message).and(copies.map(|it| it.message)))
 }

@@ -10,10 +10,10 @@ use etcd_backup_contract::{links, text};
 use super::anchor::create_record;
 use super::minute::ensure_time_is_unambiguous;
 use super::outcome::{ProposalError, ProposalOutcome};
-use super::pending::ensure_no_awaited_point;
 use super::planning::{EtcdRecoveryPlan, plan};
 use super::proposer::Proposer;
 use super::readiness::{DraftProposal, check_readiness};
+use super::skipped_points::{ensure_no_awaited_point, ensure_no_newer_quorum};
 use super::target::RecoveryTarget;
 use super::targets::{SelectedTargets, select_targets};
 use super::unassessed::{AtStake, ensure_survivors_assessed};
@@ -86,6 +86,7 @@ pub(super) fn propose_new_recovery(
     }
     ensure_survivors_assessed(proposer, at_stake, &etcd)?;
     ensure_no_awaited_point(proposer, &restored, &etcd)?;
+    ensure_no_newer_quorum(proposer, &restored, &etcd)?;
     for RecoveryTarget { points, members } in &unrestored {
         if would_not_survive_restart(members) {
             warnings.push(

@@ -193,7 +193,7 @@ impl PointCatalog<'_> {
 
     /// Returns advice on restoring the recommended data manually, if it is a quorum of a point later
     /// than `after`.
-    fn intact_quorum_advice(
+    pub(super) fn intact_quorum_advice(
         &self,
         after: Option<Slot>,
         limit: Option<Timestamp>,

@@ -11,7 +11,7 @@ use jiff::Timestamp;
 
 use super::offer::Advisor;
 use super::other_clusters::RestoreChoice;
-use crate::model::catalog::question::{accept_advice, data_question};
+use crate::model::catalog::question::{DataOption, DataQuestion, accept_advice};
 use crate::model::catalog::{Answer, AnswerKind, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::slot::Slot;
@@ -24,8 +24,10 @@ pub(crate) struct Question {
     etcd_cluster: EtcdClusterId,
     /// Newest first.
     answers: Vec<Answer>,
-    /// Whether the last new etcd needs no restore.
-    is_intact: bool,
+    /// The first point of the new etcd that the volumes hold, if any.
+    in_use_since: Option<Slot>,
+    /// Whether the request's time leaves out some of the points, so that every answer is a rollback.
+    skips_points: bool,
     /// The options of every answer.
     plan: Event,
 }
@@ -38,7 +40,7 @@ impl Advisor<'_> {
             source_region: self.copied_from.map(ToString::to_string),
             ..self.request.plan_point(&best.entry.time.to_string())
         };
-        Question::new(self.etcd_cluster, self.catalog, best, plan)
+        Question::new(self.etcd_cluster, self.catalog, self.wanted, best, plan)
     }
 }
 
@@ -46,13 +48,18 @@ impl Question {
     fn new(
         id: &EtcdClusterId,
         catalog: &DataCatalog,
+        wanted: &DataRequest,
         best: &Recommendation<'_>,
         plan: Event,
     ) -> Option<Self> {
+        let (as_of, lineage) = (wanted.as_of(), &catalog.lineage);
+        let rival = lineage.branch(None).rival();
+        let in_use = rival.filter(|_| lineage.has_intact_rival());
         Some(Self {
             etcd_cluster: id.clone(),
             answers: best.rival.as_ref()?.answers.clone(),
-            is_intact: catalog.lineage.has_intact_rival(),
+            in_use_since: in_use.and_then(|rival| rival.first_of_new_etcd()),
+            skips_points: as_of.is_some() && as_of < catalog.newest(),
             plan,
         })
     }
@@ -81,7 +88,7 @@ impl Question {
                 replace: self.plan.replace,
                 ..id.event(Mode::Plan)
             };
-            let question = Question::new(id, catalog, &best, plan);
+            let question = Question::new(id, catalog, &wanted, &best, plan);
             all.extend(question.filter(|it| it.has_same_cause(&self)));
         }
         all.insert(0, self);
@@ -134,11 +141,10 @@ impl Question {
         })
     }
 
-    /// Returns whether the volumes already hold this answer's data.
-    fn is_in_place(&self, answer: &Answer) -> bool {
-        let mut answers = self.answers.iter();
-        let last_etcd = answers.find(|it| it.kind == AnswerKind::NewEtcd);
-        self.is_intact && last_etcd.is_some_and(|last| last.time == answer.time)
+    /// Returns whether the volumes hold this answer's etcd.
+    fn is_in_use(&self, answer: &Answer) -> bool {
+        answer.kind == AnswerKind::NewEtcd
+            && self.in_use_since.map(Slot::time) == Some(answer.since)
     }
 
     fn event(&self, answer: &Answer) -> Event {
@@ -156,15 +162,36 @@ fn describe(all: &[Question], parts: &[EtcdClusterId]) -> Text {
     if !others.is_empty() || !parts.is_empty() {
         names.extend(all.iter().map(|it| &it.etcd_cluster.name));
     }
-    let restore = |answer: &Answer| {
-        let joining = others.iter().filter_map(|other| {
-            let counterpart = other.counterpart(answer)?;
-            let is_needed = !other.is_in_place(counterpart) || parts.contains(&other.etcd_cluster);
-            is_needed.then(|| other.event(counterpart))
-        });
-        Remedy::send(own.event(answer).with_parts(joining))
+    let question = DataQuestion {
+        names,
+        options: own
+            .answers
+            .iter()
+            .map(|it| option(it, own, others))
+            .collect(),
+        is_recent: false,
     };
-    let intact = all.iter().filter(|it| it.is_intact);
-    let acceptances = intact.map(|it| accept_advice(&it.etcd_cluster));
-    data_question(&names, &own.answers, restore, acceptances.collect())
+    question.ask()
+}
+
+/// Says how to get the data of an answer to `own`, and that of its counterparts.
+fn option(answer: &Answer, own: &Question, others: &[Question]) -> DataOption {
+    let counterparts = others
+        .iter()
+        .filter_map(|other| Some((other, other.counterpart(answer)?)));
+    let (mut events, mut acceptances) = (Vec::new(), Vec::new());
+    for (question, answer) in [(own, answer)].into_iter().chain(counterparts) {
+        let is_in_use = question.is_in_use(answer);
+        if is_in_use {
+            acceptances.push(accept_advice(&question.etcd_cluster));
+        }
+        if !is_in_use || question.skips_points {
+            events.push(question.event(answer));
+        }
+    }
+    DataOption {
+        answer: *answer,
+        restore: Event::join(events).map(|event| Remedy::send(event).into()),
+        acceptances,
+    }
 }

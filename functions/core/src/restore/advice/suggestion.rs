@@ -348,6 +348,9 @@ fn offer_better_data(
     let description = offer::describe(best, situation.now);
     let reason = match drawback {
         _ if best.is_searching && !is_selected => description,
+        Some(drawback) if selected.is_some_and(|it| it.is_intact_minority) => {
+            text!["That backup is newer, but ", drawback, ". ", description]
+        }
         Some(drawback) if !is_selected => {
             text!["Avoid that backup, because ", drawback, ". ", description]
         }

@@ -3,7 +3,6 @@
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::text;
 use etcd_backup_core::model::ec2::ids::EtcdClusterId;
-use etcd_backup_core::model::ec2::volume::Volume;
 use etcd_backup_core::model::inventory::classified::ClassifiedSnapshots;
 use etcd_backup_core::model::inventory::ignored::NotFoundHints;
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
@@ -11,7 +10,7 @@ use jiff::Timestamp;
 use tokio::time::{Instant, timeout_at};
 
 use super::client::Ec2Client;
-use super::read::{WithWarnings, merge_warnings};
+use super::read::{WithWarnings, merge_warnings, take_retired};
 use crate::aws::config::SnapshotLocks;
 use crate::aws::error::AwsError;
 
@@ -54,22 +53,15 @@ impl Ec2Client {
     /// Lists the etcd volumes and their snapshots concurrently. Fails if either listing fails,
     /// because its entries would otherwise appear deleted.
     pub async fn list_for_backup(&self, locks: SnapshotLocks) -> Result<Ec2Listing, AwsError> {
-        let volumes = async { self.etcd_volumes(&self.permit().await).await };
-        self.list_with_snapshots(Box::pin(volumes), locks).await
+        let mut listing = self.list_for_dashboard(locks).await?;
+        listing.retired = take_retired(&mut listing.volumes);
+        Ok(listing)
     }
 
-    /// Like [`Self::list_for_backup`], but also lists retired volumes, which show which restores
-    /// can be undone.
+    /// Like [`Self::list_for_backup`], but keeps the retired volumes among the others, because they
+    /// show which restores can be undone.
     pub async fn list_for_dashboard(&self, locks: SnapshotLocks) -> Result<Ec2Listing, AwsError> {
-        let volumes = async { self.etcd_and_retired_volumes(&self.permit().await).await };
-        self.list_with_snapshots(Box::pin(volumes), locks).await
-    }
-
-    async fn list_with_snapshots(
-        &self,
-        volumes: impl Future<Output = Result<WithWarnings<Vec<Volume>>, AwsError>>,
-        locks: SnapshotLocks,
-    ) -> Result<Ec2Listing, AwsError> {
+        let volumes = Box::pin(async { self.etcd_and_retired_volumes(&self.permit().await).await });
         let snapshots = Box::pin(self.etcd_snapshots());
         let locked = async { Ok(self.locked_snapshots(locks).await) };
         let ((volumes, unreadable), (snapshots, unreadable_snapshots), locked) =

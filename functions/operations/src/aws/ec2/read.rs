@@ -43,13 +43,7 @@ impl Ec2Client {
         permit: &Permit,
     ) -> Result<WithWarnings<Vec<Volume>>, AwsError> {
         let (mut volumes, unreadable) = self.etcd_and_retired_volumes(permit).await?;
-        let is_current = |volume: &Volume| volume.tags.keys().any(|key| is_member_key(key));
-        let is_restoring = volumes
-            .iter()
-            .any(|volume| is_current(volume) && volume.tags.contains_key(tags::RESTORE));
-        if !is_restoring {
-            volumes.retain(is_current);
-        }
+        take_retired(&mut volumes);
         Ok((volumes, unreadable))
     }
 
@@ -555,6 +549,18 @@ fn snapshot_filters(scope: &Scope, point_filter: Filter) -> Vec<Filter> {
 }
 
 /// Returns whether the tag assigns a volume to a member, or will once its restore finishes.
+/// Removes and returns the retired volumes, unless a restore is unfinished.
+pub(super) fn take_retired(volumes: &mut Vec<Volume>) -> Vec<Volume> {
+    let is_current = |volume: &Volume| volume.tags.keys().any(|key| is_member_key(key));
+    let is_restoring = volumes
+        .iter()
+        .any(|volume| is_current(volume) && volume.tags.contains_key(tags::RESTORE));
+    if is_restoring {
+        return Vec::new();
+    }
+    volumes.extract_if(.., |it| !is_current(it)).collect()
+}
+
 fn is_member_key(key: &str) -> bool {
     key.starts_with(tags::ETCD_PREFIX) || key == tags::LINEAGE
 }

@@ -76,7 +76,7 @@ impl<'a> Tracer<'a> {
 
     fn fork(&mut self, volumes: &[VolumeOrigin<'a>], time: Timestamp) {
         let created = self.created(volumes).unwrap_or(time);
-        let time = date_restore(volumes, created..=time, self.points);
+        let time = date_restore(volumes, created..=time, self.points, self.sources.volumes);
         let source = self.source_point(volumes);
         let source = source.map(|point| (self.lineage.points[&point.slot].line, point.slot.time()));
         let source = source.or_else(|| self.add_source_copy(volumes));

@@ -255,7 +255,9 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
         sentences.push(text![
             "If a control-plane Auto Scaling group is missing, check that the cluster spec still \
              lists its member. Unless you failed over to another region, let kops recreate it: ",
-            commands::kops("update", &etcd_cluster.cluster, &["--yes"])
+            commands::kops("update", &etcd_cluster.cluster, &["--yes"]),
+            ". After `kops delete cluster`, instead follow ",
+            links::DELETED_CLUSTER
         ]);
     }
     vec![Text::join(sentences, ". ")]

@@ -153,7 +153,7 @@ impl History {
             if conversation.offers_two_regions() {
                 return self.check_choice_of_region(conversation, way, limit);
             }
-            if conversation.options.len() > 1 {
+            if conversation.options.len() > 1 || conversation.after_acceptance.is_some() {
                 return Vec::from_iter(self.check_question(conversation, limit));
             }
             return Vec::from_iter(must_answer.then_some(Fault::NoAnswer));

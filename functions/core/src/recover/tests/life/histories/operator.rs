@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::advice::{Request, Text};
+use etcd_backup_contract::backup;
 use etcd_backup_contract::error::RefusalKind;
 use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::restore::{Event, Mode, RestoreResult};
@@ -46,6 +47,8 @@ pub(super) struct Conversation {
     pub plan: Option<RestoreResult>,
     /// The events between which the last summary leaves the choice.
     pub options: Vec<Event>,
+    /// Where a rollback leads after `accept_data`, if that is one of the answers.
+    pub after_acceptance: Option<Box<Conversation>>,
     /// The point that the last event named. The summaries fall back only to earlier data.
     pub named_point: Option<Timestamp>,
     pub has_verified: bool,
@@ -188,11 +191,27 @@ impl ClusterLifecycle {
             conversation.last_summary = said;
             next = match outcome {
                 Ok(reply) => self.read(reply, &mut conversation),
-                Err(error) => only_request(&error.message, &mut conversation),
+                Err(error) => {
+                    conversation.after_acceptance = self.converse_after_acceptance(&error.message);
+                    only_request(&error.message, &mut conversation)
+                }
             };
         }
         conversation.is_endless = true;
         conversation
+    }
+
+    fn converse_after_acceptance(&self, question: &Text) -> Option<Box<Conversation>> {
+        let accept = acceptance(question).filter(|_| question.is_question())?;
+        let mut accepted = self.clone();
+        if accepted.invoke_backup(accept).is_err() {
+            return Some(Box::default());
+        }
+        let rollback = Event {
+            replace: Some(true),
+            ..main_etcd_cluster().event(Mode::Plan)
+        };
+        Some(Box::new(accepted.converse(rollback.into())))
     }
 
     /// Returns the request that the reply's summary names.
@@ -217,9 +236,17 @@ impl ClusterLifecycle {
                 return answer_about_loss(suggestion);
             }
             conversation.options = plan_events(suggestion);
+            conversation.after_acceptance = self.converse_after_acceptance(suggestion);
         }
         None
     }
+}
+
+fn acceptance(advice: &Text) -> Option<&backup::Event> {
+    advice.requests().find_map(|request| match request {
+        Request::Backup(event) if event.accept_data == Some(true) => Some(event),
+        _ => None,
+    })
 }
 
 fn is_about_loss(advice: &Text) -> bool {
@@ -240,7 +267,7 @@ fn only_request(message: &Text, conversation: &mut Conversation) -> Option<Reque
         return answer_about_loss(message);
     }
     let plans = plan_events(message);
-    if plans.len() > 1 {
+    if plans.len() > 1 || (message.is_question() && acceptance(message).is_some()) {
         conversation.options = plans;
         return None;
     }

@@ -38,19 +38,40 @@ impl History {
     }
 
     /// Asserts that `plan` and `recover` offer these times and no others, and that each of their
-    /// answers restores its data.
+    /// answers restores its data. If the volumes hold the newest, the answer is to accept it.
     fn assert_answers(&self, expected: &[(Timestamp, Writes)]) {
         for way in [Way::Empty, Way::Rollback] {
             let (event, _) = self.first_event(way).unwrap();
             let mut restored = Vec::new();
-            for answer in self.converse(event.into()).options {
+            let conversation = self.converse(event.into());
+            if conversation.after_acceptance.is_some() {
+                restored.push(self.accepted_data());
+            }
+            for answer in conversation.options {
                 let time: Timestamp = answer.at.as_ref().unwrap().parse().unwrap();
                 restored.push((time, self.data_after_following(answer)));
             }
             restored.sort();
             assert_eq!(restored, expected, "{way:?}");
         }
-        assert_eq!(self.data_after_each_recovery(), expected);
+        let mut recovered = self.data_after_each_recovery();
+        if self
+            .converse(Event::default().into())
+            .after_acceptance
+            .is_some()
+        {
+            recovered.push(self.accepted_data());
+        }
+        assert_eq!(recovered, expected);
+    }
+
+    /// Returns the point that is recommended once the new etcd is accepted, and its data.
+    fn accepted_data(&self) -> (Timestamp, Writes) {
+        let mut accepted = self.clone();
+        accepted.accept().unwrap();
+        let (rollback, _) = accepted.first_event(Way::Rollback).unwrap();
+        let point = accepted.converse(rollback.clone().into()).point();
+        (point.unwrap(), accepted.data_after_following(rollback))
     }
 
     /// Runs each recovery that `recover`'s question offers.

@@ -90,6 +90,13 @@ impl History {
             };
             answers.insert(self.restored_writes(plan));
         }
+        let are_distinct = answers.len() == conversation.options.len();
+        if let Some(accepted) = &conversation.after_acceptance {
+            let Some(plan) = &accepted.plan else {
+                return Some(Fault::NoAnswer);
+            };
+            answers.insert(self.restored_writes(plan));
+        }
         let mut needed = self.points_of_long_etcds(limit);
         if limit.is_none() {
             needed.extend(self.best_point(None).filter(|it| it.is_verified));
@@ -99,7 +106,7 @@ impl History {
             |it: &UsablePoint| answers.iter().any(|data| data.contains(&it.last_write));
         let unaccepted = &self.ledger.ever_unaccepted;
         let limit = limit.or(conversation.named_point);
-        let is_right = answers.len() == conversation.options.len()
+        let is_right = are_distinct
             && needed.iter().all(is_offered)
             && answers.iter().any(|data| !data.is_disjoint(unaccepted))
             && !answers.iter().any(|data| self.has_later_point(data, limit));

@@ -1,0 +1,19 @@
+//! Lets pruning lag while a cluster is stopped.
+//!
+//! The nodes of a rollback are stopped after its point was chosen, and before any volume records
+//! that choice. Until then, only the stopped nodes show that an expired point may be needed.
+
+use jiff::SignedDuration;
+
+use crate::model::point::recovery_point::RecoveryPoint;
+
+const LAG: SignedDuration = SignedDuration::from_hours(2);
+/// The lag with a backup interval of more than an hour.
+const MIN_LAG_POINTS: usize = 2;
+
+/// Splits the points into the most recent ones, which must not make any point expire, and the rest.
+pub(super) fn split_at_lag(newest_first: &[RecoveryPoint]) -> (&[RecoveryPoint], &[RecoveryPoint]) {
+    let is_recent = |point: &RecoveryPoint| newest_first[0].slot.since(point.slot) < LAG;
+    let recent = newest_first.partition_point(is_recent).max(MIN_LAG_POINTS);
+    newest_first.split_at(recent.min(newest_first.len()))
+}
