@@ -2,7 +2,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{normalize_input, split_zone};
+use super::{normalize_input, parse_relative_time, split_zone};
+
+/// The digits of `1907`. A time with seconds has more, and so has a Unix time.
+const HOUR_AND_MINUTE_DIGITS: usize = 4;
 
 /// The minute that the operator typed. Every time in a suggested event has seconds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -13,12 +16,16 @@ impl TypedMinute {
     #[must_use]
     pub fn of(input: &str, time: Timestamp) -> Option<Self> {
         let text = normalize_input(input);
+        if parse_relative_time(&text, time, None).is_some() {
+            return None;
+        }
+        // In every other format, only the name of a zone can follow the time of day.
         let (text, _) = split_zone(&text);
-        let lacks_seconds = match text.matches(':').count() {
-            0 => text.contains("AM") || text.contains("PM") || is_short_basic_format(text),
-            colons => colons == 1,
-        };
-        lacks_seconds.then_some(Self(time))
+        let digits = |word: &str| word.bytes().filter(u8::is_ascii_digit).count();
+        let time_of_day = text.rsplit([' ', 'T']).find(|word| digits(word) > 0)?;
+        let has_seconds =
+            time_of_day.matches(':').count() > 1 || digits(time_of_day) > HOUR_AND_MINUTE_DIGITS;
+        (!has_seconds).then_some(Self(time))
     }
 
     pub(crate) fn start(self) -> Timestamp {
@@ -28,14 +35,6 @@ impl TypedMinute {
     pub(crate) fn contains(self, time: Timestamp) -> bool {
         (SignedDuration::ZERO..SignedDuration::from_mins(1)).contains(&time.duration_since(self.0))
     }
-}
-
-/// Returns whether the text ends in ISO 8601's `T13` or `T1307`.
-fn is_short_basic_format(text: &str) -> bool {
-    text.rsplit_once('T').is_some_and(|(_, time)| {
-        let digits = time.bytes().take_while(u8::is_ascii_digit).count();
-        matches!(digits, 2 | 4)
-    })
 }
 
 /// Writes `time`, which was parsed from `input`, so that it means the same whenever and wherever it
