@@ -113,6 +113,9 @@ explained! {
         "If the cluster has worked on them and had its objects, take a backup instead of recovering",
     /// A verification or an inspection has a future time, which selects the latest recovery point.
     TimeInFuture = "TimeInFuture" => "Use UTC or include an offset",
+    /// `at` names a scheduled recovery point, whose snapshots started after that time.
+    PointStartedLater = "PointStartedLater" =>
+        "If the damage began in between, use the point before",
     /// Undoing a recovery cannot revert everything, or has a side effect. For example, a new recovery
     /// prevents undoing the previous one.
     UndoLimited = "UndoLimited" => "Review before confirming",

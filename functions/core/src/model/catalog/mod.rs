@@ -23,7 +23,7 @@ pub(crate) use self::copies::{CopiedHistory, HistoryChoice};
 use self::copies::{LocalHistory, own_copies};
 pub(crate) use self::entry::DataEntry;
 pub(crate) use self::recommend::{Answer, AnswerKind, DataRequest, Recommendation};
-pub(crate) use self::typed_minute::minute_question;
+pub(crate) use self::typed_minute::{late_start, minute_question};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::{Volume, is_blank};

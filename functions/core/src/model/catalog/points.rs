@@ -29,8 +29,6 @@ pub(super) fn entries(
         if is_survivor_point(point) {
             continue;
         }
-        let selected = point.selected_snapshots().into_values();
-        let last_start = selected.map(|snapshot| snapshot.started).max();
         let (need, usable) = lineage.usable_snapshots(point, &divergences, now);
         let source = |snapshot: &ManagedSnapshot| MemberSource {
             snapshot: snapshot.id.clone(),
@@ -40,7 +38,7 @@ pub(super) fn entries(
         let is_ok = |snapshot: &&ManagedSnapshot| snapshot.verdict() == Some(Verdict::Ok);
         entries.push(DataEntry {
             time: point.slot.time(),
-            last_start: last_start.unwrap_or(point.slot.time()),
+            last_start: point.last_start().unwrap_or(point.slot.time()),
             point: Some(point.slot),
             snapshots: point
                 .all_snapshots()

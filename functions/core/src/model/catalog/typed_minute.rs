@@ -1,14 +1,10 @@
-//! Asks which recovery point a time without seconds means. An operator who pinned a point at
-//! 07:49:21 types `07:49`, but so does one whose incident began in that minute.
-
-use std::collections::BTreeSet;
+//! Applies the rules about a typed time to the data that a restore can use.
 
 use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::humanize::format_utc;
-use etcd_backup_contract::text;
 use jiff::Timestamp;
 
 use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
+use crate::model::point::by_time::{LateStart, LaterInMinute, PointTiming};
 use crate::model::time_input::TypedMinute;
 
 /// Returns the question if any of these catalogs has a point later in the minute. `answer` builds
@@ -22,40 +18,42 @@ pub(crate) fn minute_question<'a, Answer: Into<Text>>(
         limit: Some(minute.start()),
         ..DataRequest::default()
     };
-    let mut later = BTreeSet::new();
+    let mut points = Vec::new();
     let mut earlier = None;
     for catalog in catalogs {
-        for entry in catalog.entries.iter().filter(|it| it.is_later_in(minute)) {
-            later.insert(entry.time);
+        let own: Vec<PointTiming> = catalog.entries.iter().filter_map(timing).collect();
+        if LaterInMinute::find(minute, own.iter().copied()).is_some() {
+            points.extend(own);
             earlier = earlier.max(catalog.recommend(&up_to_start).map(|best| best.entry.time));
         }
     }
-    if later.is_empty() {
-        return None;
-    }
-
-    let times: Vec<String> = later.iter().rev().copied().map(format_utc).collect();
-    let (typed, times) = (format_utc(minute.start()), times.join(" or "));
-    let mut question = text![
-        "Decide whether {typed} means the point {times}, which was taken later in that minute"
-    ];
-    let option = |point, at| text!["For ", format_utc(point), ", ", answer(at).into()];
-    let mut options: Vec<Text> = later.iter().rev().map(|&at| option(at, at)).collect();
-    if let Some(earlier) = earlier {
-        question.push(text![", or the point ", format_utc(earlier)]);
-        options.push(option(earlier, minute.start()));
-    }
-    Some(Text::question(question, Text::join(options, ". ")))
+    Some(LaterInMinute::find(minute, points)?.question(earlier, answer))
 }
 
-impl DataEntry {
-    /// Returns whether this is a point that only the missing seconds exclude. Lists show its time,
-    /// and EC2 shows when its snapshots started.
-    fn is_later_in(&self, minute: TypedMinute) -> bool {
-        let may_be_usable = !matches!(self.need, DataNeed::Corrupt | DataNeed::Quorum);
-        self.point.is_some()
-            && may_be_usable
-            && !self.is_within(Some(minute.start()))
-            && (minute.contains(self.time) || minute.contains(self.last_start))
+/// Returns one note for all these catalogs, if the point that `at` names started later. The point
+/// before is the one that a restore would recommend.
+pub(crate) fn late_start<'a>(
+    at: Timestamp,
+    catalogs: impl IntoIterator<Item = &'a DataCatalog>,
+) -> Option<LateStart> {
+    let up_to_time = DataRequest {
+        limit: Some(at),
+        ..DataRequest::default()
+    };
+    let mut entries = Vec::new();
+    for catalog in catalogs {
+        let before = catalog.recommend_among(|entry| entry.time < at, &up_to_time);
+        entries.extend(before.map(|best| best.entry));
+        entries.extend(catalog.entries.iter().filter(|entry| entry.time == at));
     }
+    LateStart::find(at, entries.into_iter().filter_map(timing))
+}
+
+/// Returns `None` for an entry that is no recovery point.
+fn timing(entry: &DataEntry) -> Option<PointTiming> {
+    Some(PointTiming {
+        slot: entry.point?.time(),
+        last_start: Some(entry.last_start),
+        may_be_usable: !matches!(entry.need, DataNeed::Corrupt | DataNeed::Quorum),
+    })
 }

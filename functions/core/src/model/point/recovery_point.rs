@@ -148,6 +148,12 @@ impl RecoveryPoint {
         Some(worst)
     }
 
+    /// Returns the latest start time among the snapshots that a restore would use.
+    pub(crate) fn last_start(&self) -> Option<Timestamp> {
+        let selected = self.selected_snapshots().into_values();
+        selected.map(|snapshot| snapshot.started).max()
+    }
+
     /// Returns whether `verify` found any member corrupt.
     #[must_use]
     pub fn is_corrupt(&self) -> bool {

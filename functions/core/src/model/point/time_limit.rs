@@ -82,15 +82,9 @@ pub(crate) fn parse_time_limit(
     parse_at(input, now)
 }
 
-/// Returns whether a recovery point has no data from after `at`.
+/// Returns whether `at` names the recovery point, or the point has no data from after it.
 pub(crate) fn is_within_time_limit(point: &RecoveryPoint, at: Option<Timestamp>) -> bool {
-    let Some(at) = at else { return true };
-    let last_start = point
-        .selected_snapshots()
-        .values()
-        .map(|snapshot| snapshot.started)
-        .max();
-    is_at_or_before(at, point.slot.time(), last_start)
+    at.is_none_or(|at| is_at_or_before(at, point.slot.time(), point.last_start()))
 }
 
 /// Returns " up to" and the time for use in a sentence, or an empty string if there is no limit.

@@ -1,14 +1,20 @@
 //! Selects a recovery point by a user-supplied time.
 
+mod late_start;
+mod minute;
 #[cfg(test)]
 mod tests;
+mod timing;
 
 use etcd_backup_contract::restore::ListedPoint;
 use jiff::Timestamp;
 
+pub use self::late_start::LateStart;
+pub use self::minute::LaterInMinute;
+pub use self::timing::PointTiming;
 use super::usable::{is_at_or_before, unusable_reason};
 
-/// Returns the latest usable point that contains no data from after `time`.
+/// Returns the latest usable point that `time` names, or that has no data from after it.
 pub fn newest_at<'a>(
     points: impl IntoIterator<Item = &'a ListedPoint>,
     time: Timestamp,

@@ -1,6 +1,7 @@
 use etcd_backup_contract::point::{PointState, SetReport, Verdict};
 
 use super::*;
+use crate::model::time_input::TypedMinute;
 
 fn timestamp(time: &str) -> Timestamp {
     time.parse().unwrap()
@@ -65,5 +66,69 @@ fn selects_latest_usable_point_before_time() {
             hour.map(|hour| point(hour).recovery_point),
             "{time}"
         );
+    }
+}
+
+fn pin(time: &str) -> ListedPoint {
+    let time = timestamp(&format!("2026-12-25T{time}Z"));
+    ListedPoint {
+        recovery_point: time,
+        taken: Some(time),
+        ..point(10)
+    }
+}
+
+#[test]
+fn minute_has_the_later_points_that_may_be_usable() {
+    let points = [
+        pin("19:13:00"),
+        ListedPoint {
+            state: PointState::Pending,
+            taken: None,
+            ..pin("19:12:50")
+        },
+        ListedPoint {
+            verified: Some(Verdict::Corrupt),
+            ..pin("19:12:40")
+        },
+        pin("19:12:37"),
+        ListedPoint {
+            taken: Some(timestamp("2026-12-25T19:12:10Z")),
+            ..point(19)
+        },
+        point(18),
+    ];
+    let later_in = |typed: &str| {
+        let minute = TypedMinute::of(typed, timestamp(&format!("2026-12-25T{typed}Z"))).unwrap();
+        LaterInMinute::find(minute, &points).map(|later| Vec::from_iter(later.points()))
+    };
+
+    let expected = ["19:12:50", "19:12:37", "19:00:00"].map(|time| pin(time).recovery_point);
+    assert_eq!(later_in("19:12"), Some(expected.to_vec()));
+    assert_eq!(later_in("19:11"), None);
+    assert_eq!(later_in("18:00"), None);
+}
+
+#[test]
+fn only_a_time_that_names_a_scheduled_point_notes_its_late_start() {
+    let points = [
+        ListedPoint {
+            taken: Some(timestamp("2026-12-25T19:12:39Z")),
+            ..pin("19:12:37")
+        },
+        point(19),
+        ListedPoint {
+            verified: Some(Verdict::Corrupt),
+            ..point(18)
+        },
+        pin("17:00:00"),
+    ];
+    let late_start = |at: &str| LateStart::find(timestamp(&format!("2026-12-25T{at}Z")), &points);
+
+    let note = late_start("19:00").unwrap().describe();
+    assert!(note.as_str().contains("19:00:05"), "{note:?}");
+    assert!(note.as_str().contains("17:00"), "{note:?}");
+    for at in ["19:12:37", "19:01", "17:00"] {
+        assert_eq!(late_start(at), None, "{at}");
     }
 }
