@@ -3,7 +3,9 @@
 use etcd_backup_core::console;
 use etcd_backup_core::verify::{
     Delivery, Event, MessageBatch, QueueMessage, Record, Response, SnapshotNotice, VerifyRequest,
+    plan_with_typed_time,
 };
+use etcd_backup_operations::aws::time;
 use etcd_backup_operations::aws::truncate::response_json;
 use etcd_backup_operations::verify::{VerifyService, nothing_verified_error, with_plan_options};
 use etcd_backup_operations::{Operation, OperationError, PartialResult, RunContext};
@@ -47,14 +49,14 @@ impl LambdaHandler for VerifyService {
         } else {
             match EVENT_PARSER.parse::<Event>(event) {
                 Ok(event) => {
-                    plan.clone_from(&event.plan);
+                    plan = plan_with_typed_time(&event, time::now());
                     at.clone_from(&event.at);
                     self.respond(event, run).await
                 }
                 Err(error) => Err(error),
             }
         };
-        let plan = plan.as_deref();
+        let plan = plan.as_ref();
         let result = result.map_err(|error| with_plan_options(error, plan));
         let Some(viewer) = viewer else {
             let result = result?;

@@ -6,12 +6,13 @@ use scenarios::dashboard::Dashboard;
 use scenarios::{DiskFixture, LocalAws, clock};
 use serde_json::json;
 
+use super::operator::summary;
 use super::single_node::{OLD, SingleNode, events_with};
 use super::*;
 use crate::recover::function::invoke_expecting;
 use crate::recover::{is_restored, start_backed_up_cluster};
 
-const ETCDS: [&str; 2] = ["main", "events"];
+pub(super) const ETCDS: [&str; 2] = ["main", "events"];
 
 /// Adds a point on the hour and a pinned one at 49:21 past. Returns the pinned point, and its time
 /// as an operator types it.
@@ -28,7 +29,7 @@ async fn add_pinned_point(site: &SingleNode<'_>) -> (String, String) {
     (pinned.to_string(), pinned.strftime("%F %R").to_string())
 }
 
-fn rollback(at: &str) -> Value {
+pub(super) fn rollback(at: &str) -> Value {
     json!({"cluster": CLUSTER, "etcd_cluster": ETCDS.join(","), "at": at, "replace": true})
 }
 
@@ -56,6 +57,42 @@ async fn each_answer_restores_its_point_for_all_etcd_clusters() {
             assert_eq!(site.restored_point(etcd).await.as_ref(), Some(&expected));
         }
     }
+}
+
+#[tokio::test]
+async fn time_without_a_colon_is_asked_about_too() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &ETCDS).await;
+    let (pinned, minute) = add_pinned_point(&site).await;
+
+    let responses = site.follow(rollback(&minute.replace(':', ""))).await;
+
+    assert_eq!(site.restored_point("main").await, None);
+    let answers = events_with(&responses[0]["suggestion"]["message"], "cluster");
+    site.follow(answers[0].clone()).await;
+    assert_eq!(site.restored_point("main").await, Some(pinned));
+}
+
+#[tokio::test]
+async fn verify_names_the_later_point_and_its_plan_asks() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &ETCDS).await;
+    let (pinned, minute) = add_pinned_point(&site).await;
+    let event = json!({"cluster": CLUSTER, "at": minute, "plan": {"replace": true}});
+
+    let verified = site.console.verify.invoke(event).await.unwrap();
+    let responses = site.follow(verified["plan"].clone()).await;
+
+    assert_eq!(site.restored_point("main").await, None);
+    assert_eq!(verified["recovery_point"], hours_ago(2));
+    assert!(summary(&verified).contains(&format!("{minute}:21")));
+    let other = events_with(&verified["warnings"][0]["message"], "cluster").remove(0);
+    let other = site.console.verify.invoke(other).await.unwrap();
+    assert_eq!(other["recovery_point"], pinned);
+
+    let answers = events_with(&responses[0]["suggestion"]["message"], "cluster");
+    site.follow(answers[0].clone()).await;
+    assert_eq!(site.restored_point("main").await, Some(pinned));
 }
 
 #[tokio::test]

@@ -15,13 +15,14 @@ event! {
         source_region: String = Described("the function's region"),
         /// The time of the recovery point, or `latest`.
         recovery_point: String = Value(defaults::LATEST),
-        /// Selects the latest recovery point with no data from after this time, such as
+        /// Selects the latest recovery point at or before this [time](#times), such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
         at: String,
         /// Reads every database page and WAL record, instead of a subset.
         deep: bool = Switch(false),
         /// An event for the `plan` function, whose options the suggested plan then keeps. It is only
-        /// returned, and never run. It gets the verified point, unless it has `mode` and both names.
+        /// returned, and never run. It gets `at`. Without `at`, it gets the verified point, unless it
+        /// has `mode` and both names.
         plan: Box<restore::Event>,
         /// Rejected if `true`, because verifying always records its verdicts.
         dry_run: bool = Switch(false),

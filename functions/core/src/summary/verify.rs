@@ -12,7 +12,7 @@ use etcd_backup_contract::warning::WarningType;
 use super::events::with_suggestion;
 use super::restore::quote;
 
-/// Summarizes a `verify` response. `plan` is the event's field of that name.
+/// Summarizes a `verify` response. `plan` has the options for the suggested plan.
 #[must_use]
 pub fn summarize(response: &Response, plan: Option<&Event>) -> Summary {
     match response {
@@ -47,6 +47,14 @@ fn summarize_point(point: &VerifyResult, request: &ResolvedRequest) -> Summary {
         Verdict::Ok => "Verified: etcd can start from these snapshots.",
     };
     let mut summary = Summary::new(verdict).with_sentence(&details);
+    for warning in &point.warnings {
+        if matches!(
+            warning.kind,
+            WarningType::NewerPointPassedOver | WarningType::PointStartedLater
+        ) {
+            summary = summary.with_sentence(&quote(&warning.message));
+        }
+    }
     // `plan` reads the verdict tags, and would only ask for this verification again.
     if point
         .warnings

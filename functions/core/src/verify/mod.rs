@@ -18,6 +18,7 @@ mod request;
 mod tag;
 #[cfg(test)]
 mod tests;
+mod typed_time;
 
 pub use batch::{BatchFailures, BatchPlan, FailedSnapshotReport, MessageBatch, NotifiedPoint};
 pub use etcd_backup_contract::findings::{EtcdId, Findings};
@@ -35,5 +36,6 @@ pub use planner::plan;
 pub use report::{VerifyReport, detail_type, report};
 pub use request::{SnapshotQuery, VerifyPolicy, VerifyRequest, VerifySettings};
 pub use tag::UntaggableSnapshot;
+pub use typed_time::plan_with_typed_time;
 
 pub use crate::model::ec2::fields::PointSelector;

@@ -12,6 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::plan::{InspectionPlan, ObservedSnapshots, SnapshotInspection, VerifyPlan};
 use super::request::{VerifyPolicy, VerifyRequest, VerifySettings};
+use super::typed_time::later_points_advice;
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
@@ -21,6 +22,7 @@ use crate::model::inventory::ignored::remedy;
 use crate::model::lineage::regions::CopiedPoints;
 use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::advice::no_copies_refusal;
+use crate::model::point::by_time::{LateStart, LaterInMinute};
 use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint, position};
 use crate::model::point::time_limit::{
@@ -109,13 +111,35 @@ fn plan_in_history(
         }
         VerifyRequest::Point {
             etcd_cluster,
+            source_region,
             point,
             at,
+            typed_minute,
             deep,
-            ..
         } => {
-            let mut plan = plan_point(observed, etcd_cluster, *point, *at, *deep)?;
+            let ObservedPoints {
+                mut by_etcd_cluster,
+                warnings,
+            } = observed_points(observed, |other| other == etcd_cluster);
+            let points = by_etcd_cluster.remove(etcd_cluster).unwrap_or_default();
+            let later = typed_minute
+                .and_then(|minute| LaterInMinute::find(minute, &points))
+                .map(|later| later_points_advice(&later, etcd_cluster, source_region.as_ref()));
+            let Some(requested) = requested_point(&points, *point, *at) else {
+                return Err(no_such_point(etcd_cluster, *point, *at).and(later));
+            };
+
+            let mut plan = plan_point(observed, etcd_cluster, requested, *deep, warnings)?;
             plan.warnings.extend(future_time_warning(*at, now));
+            if let Some(later) = later {
+                let warning = etcd_cluster.warning(WarningType::NewerPointPassedOver, later);
+                plan.warnings.push(warning);
+            }
+            if let Some(late_start) = LateStart::find(requested.slot.time(), &points)
+                && *at == Some(requested.slot.time())
+            {
+                plan.warnings.push(late_start.warning());
+            }
             plan
         }
         VerifyRequest::Sweep => plan_sweep(observed, settings, now),
@@ -310,28 +334,30 @@ fn observed_points(
     }
 }
 
-/// Plans to inspect the snapshot that a restore would use for each member of a point. Warns about
-/// unreadable snapshots, and refuses if all are unreadable.
-fn plan_point(
-    observed: &ObservedSnapshots,
-    etcd_cluster: &EtcdClusterId,
+/// Returns the point that a manual request selects. `points` are newest first.
+fn requested_point(
+    points: &[RecoveryPoint],
     which: PointSelector,
     at: Option<Timestamp>,
-    deep: bool,
-) -> Result<InspectionPlan, Refusal> {
-    let ObservedPoints {
-        mut by_etcd_cluster,
-        mut warnings,
-    } = observed_points(observed, |other| other == etcd_cluster);
-    let points = by_etcd_cluster.remove(etcd_cluster).unwrap_or_default();
-    let requested = points.iter().find(|point| match which {
+) -> Option<&RecoveryPoint> {
+    points.iter().find(|point| match which {
         PointSelector::Latest if at.is_some() => {
             is_within_time_limit(point, at) && point.is_valid()
         }
         PointSelector::Latest => point.state() == PointState::Complete && point.defect().is_none(),
         PointSelector::Slot(slot) => point.slot == slot,
-    });
-    let point = requested.ok_or_else(|| no_such_point(etcd_cluster, which, at))?;
+    })
+}
+
+/// Plans to inspect the snapshot that a restore would use for each member of a point. Adds a warning
+/// for each unreadable snapshot, and refuses if all are unreadable.
+fn plan_point(
+    observed: &ObservedSnapshots,
+    etcd_cluster: &EtcdClusterId,
+    point: &RecoveryPoint,
+    deep: bool,
+    mut warnings: Vec<Warning>,
+) -> Result<InspectionPlan, Refusal> {
     let MemberInspections { mut list, refusals } = member_inspections(observed, point);
     if list.is_empty()
         && let Some(refusal) = Refusal::combine(&refusals)

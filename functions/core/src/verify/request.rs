@@ -15,8 +15,9 @@ use crate::model::ec2::fields::{
 };
 use crate::model::ec2::ids::{EtcdClusterId, Region, SnapshotId};
 use crate::model::ec2::scope::{ClusterSet, Scope};
-use crate::model::point::time_limit::parse_time_limit;
+use crate::model::point::time_limit::{parse_time_limit, typed_minute};
 use crate::model::snapshot::Snapshot;
+use crate::model::time_input::TypedMinute;
 
 /// A validated request to the `verify` function.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,8 +37,10 @@ pub enum VerifyRequest {
         source_region: Option<Region>,
         /// The recovery point to verify.
         point: PointSelector,
-        /// Excludes points with data from after this time.
+        /// Excludes later points.
         at: Option<Timestamp>,
+        /// The minute of `at`, if it had no seconds.
+        typed_minute: Option<TypedMinute>,
         /// Whether every page and every record is read, and not only what etcd needs to start.
         deep: bool,
     },
@@ -100,6 +103,7 @@ impl VerifyRequest {
             source_region: parse_source_region(event.source_region.as_deref())?,
             point,
             at: parse_time_limit(event.at.as_deref(), point, now)?,
+            typed_minute: typed_minute(event.at.as_deref(), now),
             deep,
         })
     }

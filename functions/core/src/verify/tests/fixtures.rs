@@ -72,6 +72,7 @@ pub(super) fn latest_request() -> VerifyRequest {
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
         at: None,
+        typed_minute: None,
         deep: false,
     }
 }
@@ -84,6 +85,7 @@ pub(super) fn slot_request(slot: &str) -> VerifyRequest {
         etcd_cluster: main_etcd_cluster(),
         point,
         at: None,
+        typed_minute: None,
         deep: false,
     }
 }

@@ -207,6 +207,7 @@ fn manual_request_rereads_verified_snapshots() {
             etcd_cluster: main_etcd_cluster(),
             point: at,
             at: None,
+            typed_minute: None,
             deep: true,
         },
         corrupt_snapshots(),

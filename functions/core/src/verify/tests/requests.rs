@@ -27,6 +27,7 @@ fn manual_event_selects_snapshot_or_point() {
         etcd_cluster: main_etcd_cluster(),
         point: PointSelector::Latest,
         at: None,
+        typed_minute: None,
         deep: true,
     };
     let main_event = |point: &str| json!({"cluster": "k8s.example.com", "etcd_cluster": "main", "recovery_point": point});
