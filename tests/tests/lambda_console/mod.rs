@@ -6,6 +6,7 @@ mod current_settings;
 mod documented_events;
 mod incident;
 mod journeys;
+mod late_start;
 mod late_undo;
 mod new_etcd;
 mod next_steps;

@@ -12,8 +12,8 @@ event! {
         /// Replaces this lost member with a blank one while etcd has quorum, instead of recovering
         /// the control plane. It combines only with `cluster`, `etcd_cluster` and `dry_run`.
         replace_member: String,
-        /// Uses the latest recovery point at or before this time, such as `2026-12-25 19:00` or
-        /// `2h ago`. The default time zone is UTC.
+        /// Uses the latest recovery point at or before this [time](restore.md#times), such as
+        /// `2026-12-25 19:00` or `2h ago`. The default time zone is UTC.
         at: String = Described("a survivor's data, or else the latest point"),
         /// Replaces existing volumes, to roll etcd back.
         replace: bool = Switch(false),

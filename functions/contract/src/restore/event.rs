@@ -28,7 +28,7 @@ event! {
         /// The recovery point's time, or `latest` for the [recommended
         /// point](#which-data-is-recommended). Omit the seconds if only one point is in that minute.
         recovery_point: String = Value(defaults::LATEST),
-        /// Selects the recommended point with no data from after this [time](#times), such as
+        /// Selects the recommended point at or before this [time](#times), such as
         /// `2026-12-25 19:00` or `2h ago`. A time without an offset is in UTC.
         at: String,
         /// Only suggested events set this. It remembers your `at` for the other etcd clusters'

@@ -15,6 +15,8 @@ pub struct Highlights {
     pub others: Option<String>,
     /// The plan events of those that need a restore, if this one must be planned again anyway.
     pub joining: Vec<Event>,
+    /// Says that the point has writes from after the requested time, and names the point before.
+    pub late_start: Option<String>,
     /// The newest data that the restore skips.
     pub newer: Option<NewerData>,
     /// Any other data that it skips and that the operator may want.
@@ -96,6 +98,7 @@ impl Highlights {
     pub(super) fn details(&self, newer: Option<String>) -> Vec<String> {
         let details = [
             self.others.clone(),
+            self.late_start.clone(),
             newer,
             self.skipped.clone(),
             self.newer_in_store.clone(),

@@ -143,7 +143,8 @@ fn is_about_other_data(result: &RestoreResult) -> bool {
     result.suggests_other_data() || result.suggestion.iter().any(Text::is_question)
 }
 
-/// Names the data that the plan would lose or leave out. No limit on words applies to it.
+/// Names the data that the plan would lose, leave out, or restore although it is later than the
+/// requested time. No limit on words applies to it.
 pub(super) fn lost_data(result: &RestoreResult) -> Vec<String> {
     let on_volumes = result.parts().flat_map(|part| losses(result, part));
     let on_volumes = on_volumes.filter(|loss| is_about_volume(loss));
@@ -168,6 +169,7 @@ fn skipped_data(result: &RestoreResult, part: &RestoreResult) -> Vec<String> {
     let mut sentences = Vec::new();
     // A suggestion of other data says why.
     if !result.advises_against(part) && !result.suggestion.iter().any(Text::is_question) {
+        sentences.extend(part.highlights.late_start.clone());
         sentences.extend(result.describe_newer_data(part));
         sentences.extend(part.highlights.skipped.clone());
         sentences.extend(part.highlights.newer_in_store.clone());

@@ -19,7 +19,7 @@ use etcd_backup_operations::aws::time;
 fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
     use WarningType::{
         DataReplaced, EncryptionChanges, EtcdWillUpgrade, NewerBackup, NewerPointPassedOver,
-        NoProgress, OtherHistory, VolumeReplaced, VotersMissing, WritesLost,
+        NoProgress, OtherHistory, PointStartedLater, VolumeReplaced, VotersMissing, WritesLost,
     };
     for warning in warnings {
         if matches!(
@@ -31,6 +31,7 @@ fn with_urgent_warnings(mut summary: Summary, warnings: &[Warning]) -> Summary {
                 | NewerPointPassedOver
                 | NoProgress
                 | OtherHistory
+                | PointStartedLater
                 | VolumeReplaced
                 | VotersMissing
                 | WritesLost

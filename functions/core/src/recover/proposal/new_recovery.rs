@@ -8,7 +8,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
 
 use super::anchor::create_record;
-use super::minute::ensure_time_is_unambiguous;
+use super::minute::{ensure_time_is_unambiguous, late_start_warning};
 use super::outcome::{ProposalError, ProposalOutcome};
 use super::planning::{EtcdRecoveryPlan, plan};
 use super::proposer::Proposer;
@@ -65,6 +65,7 @@ pub(super) fn propose_new_recovery(
         .filter_map(|target| target.members.warning())
         .collect();
     warnings.extend(replaced);
+    warnings.extend(late_start_warning(proposer, &plans));
 
     for target in &restored {
         warnings.extend(target.points.copies_warning(request.at, *now));

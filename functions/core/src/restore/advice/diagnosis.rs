@@ -10,6 +10,7 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{humanize, text};
 use jiff::SignedDuration;
 
+use super::typed_minute::describe_late_start;
 use super::{other_history, skipped};
 use crate::model::restores::joint::other_undo_events;
 
@@ -31,6 +32,7 @@ const RECENT_RESTORE: SignedDuration = SignedDuration::from_hours(24);
 
 pub(super) fn describe(situation: &Situation<'_>, selection: &RestoreSelection<'_>) -> Highlights {
     let mut highlights = Highlights {
+        late_start: describe_late_start(situation, selection),
         newer: skipped::newer(situation, selection),
         skipped: skipped::describe(situation, selection),
         other_history: other_history::describe(situation),

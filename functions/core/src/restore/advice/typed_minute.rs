@@ -1,16 +1,18 @@
-//! Asks which recovery point a time without seconds means. That comes before any other advice,
-//! whose events have exact times and would answer it.
+//! What a plan says about the requested time: which recovery point it means if it has no seconds,
+//! and whether that point has later writes.
 
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::restore::Event;
 use jiff::Timestamp;
 
 use super::advise::Suggestion;
-use crate::model::catalog::{DataCatalog, HistoryChoice, minute_question};
+use crate::model::catalog::{DataCatalog, HistoryChoice, late_start, minute_question};
 use crate::model::evidence::EtcdClusterEvidence;
 use crate::restore::request::validated::RestoreRequest;
+use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
 
+/// The question comes before any other advice, whose events have exact times and would answer it.
 /// One answer covers all etcd clusters to which the time applies, or would apply once they join.
 pub(super) fn ask_about_minute(situation: &Situation<'_>) -> Option<Suggestion> {
     situation.diagnosis.as_ref()?;
@@ -41,6 +43,27 @@ pub(super) fn ask_about_minute(situation: &Situation<'_>) -> Option<Suggestion> 
         Remedy::send(event)
     };
     minute_question(minute, catalogs, answer).map(Suggestion::WhichPoint)
+}
+
+/// Each part of a joint restore gets the same sentences, so that they are shown once.
+pub(super) fn describe_late_start(
+    situation: &Situation<'_>,
+    selection: &RestoreSelection<'_>,
+) -> Option<String> {
+    let at = situation.wanted.limit?;
+    if selection.slot?.time() != at {
+        return None;
+    }
+    let history = situation
+        .copies
+        .map_or(HistoryChoice::Local, HistoryChoice::Copies);
+    let others = situation.evidence.others.iter();
+    let catalogs = others
+        .filter(|other| situation.parts.contains(&other.health.etcd_cluster))
+        .chain([&situation.evidence.own])
+        .flat_map(|it| catalogs_in(history, it));
+    let note = late_start(at, catalogs)?.describe();
+    Some(format!("Warning: {}.", note.as_str()))
 }
 
 /// Returns the etcd cluster's data in the regions that the restore may use.

@@ -55,8 +55,8 @@ impl LateStart {
     pub fn describe(&self) -> Text {
         let (at, started) = (format_utc(self.at), format_utc(self.started));
         let before = match self.before {
-            Some(before) => text!["The point before is ", format_utc(before)],
-            None => text!["There is no point before it"],
+            Some(before) => format!("The point before is {}", format_utc(before)),
+            None => "There is no usable point before it".to_owned(),
         };
         text![
             "recovery point {at} has writes up to {started}, when its snapshots started. ",

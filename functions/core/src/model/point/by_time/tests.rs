@@ -100,7 +100,7 @@ fn minute_has_the_later_points_that_may_be_usable() {
     ];
     let later_in = |typed: &str| {
         let minute = TypedMinute::of(typed, timestamp(&format!("2026-12-25T{typed}Z"))).unwrap();
-        LaterInMinute::find(minute, &points).map(|later| Vec::from_iter(later.points()))
+        LaterInMinute::find(minute, &points).map(|later| later.points().collect::<Vec<_>>())
     };
 
     let expected = ["19:12:50", "19:12:37", "19:00:00"].map(|time| pin(time).recovery_point);
