@@ -65,6 +65,17 @@ impl Cleanup {
         run(account, &format!("{earlier}\n{}{}", self.list, self.delete)).await;
         &before - &resource_ids(account).await
     }
+
+    /// Runs step 3 with the list that an earlier step 1 wrote to `file`, and returns the deleted
+    /// resources. Each run has a new shell, so step 1 must run again for its definitions.
+    async fn delete_listed(&self, account: &LocalAccount, file: &str) -> BTreeSet<String> {
+        let with_earlier_list = Self {
+            list: format!("{}mv earlier.txt {file}\n", self.list),
+            delete: self.delete.clone(),
+        };
+        let save = format!("mv {file} earlier.txt");
+        with_earlier_list.run_after(account, &save).await
+    }
 }
 
 async fn run(account: &LocalAccount, commands: &str) {
@@ -80,10 +91,8 @@ async fn resource_ids(account: &LocalAccount) -> BTreeSet<String> {
     volumes.chain(snapshots).collect()
 }
 
-/// Plans a restore of `main` with these fields, and applies its first stage. Returns the new
-/// volumes.
-async fn restore(account: &LocalAccount, cluster: &str, mut event: Value) -> Vec<String> {
-    let before = resource_ids(account).await;
+/// Plans a restore of `main` with these fields, and applies its first stage. Returns the response.
+async fn restore(account: &LocalAccount, cluster: &str, mut event: Value) -> Value {
     event["cluster"] = json!(cluster);
     event["etcd_cluster"] = json!("main");
     event["recovery_point"] = json!(POINT);
@@ -94,14 +103,16 @@ async fn restore(account: &LocalAccount, cluster: &str, mut event: Value) -> Vec
         .await;
     let planned = plan.invoke(event).await.unwrap();
     assert!(planned["apply"].is_object(), "{planned:#}");
-    restore.invoke(planned["apply"].clone()).await.unwrap();
-    let after = resource_ids(account).await;
-    after.difference(&before).cloned().collect()
+    restore.invoke(planned["apply"].clone()).await.unwrap()
 }
 
 async fn inspect(account: &LocalAccount, cluster: &str, member: &str) -> String {
     let event = json!({"members": [member], "cut_over": false});
-    restore(account, cluster, event).await.remove(0)
+    let applied = restore(account, cluster, event).await;
+    applied["members"][0]["new_volume"]
+        .as_str()
+        .unwrap()
+        .to_owned()
 }
 
 async fn tag(account: &LocalAccount, resource: &str, key: &str, value: &str) {
@@ -155,6 +166,45 @@ async fn each_cleanup_between_two_stages_deletes_only_what_its_heading_says() {
     inspect(&account, CLUSTER, "a").await;
     let deleted = backup_cleanup.run_after(&account, &volume_cleanup.list);
     assert_eq!(deleted.await, backups);
+}
+
+#[tokio::test]
+async fn deletion_skips_what_was_removed_from_the_list_or_is_needed_again() {
+    let account = LocalAws::account();
+    let builder = KopsCluster::builder(CLUSTER).members(["a"]);
+    let cluster = builder.create(&account).await;
+    let pinned = cluster
+        .verified_point("main", POINT)
+        .await
+        .remove("a")
+        .unwrap();
+    let unwanted = cluster.past_point("main", "2026-11-23T17:00:00Z").await;
+    let inspected = inspect(&account, CLUSTER, "a").await;
+    let kept = inspect(&account, CLUSTER, "a").await;
+    let applied = restore(&account, CLUSTER, json!({"replace": true})).await;
+    let volume_cleanup = Cleanup::after_restore();
+    let backup_cleanup = Cleanup::of_backups().with_typed_name();
+    let retired = cluster.volume("main", "a");
+    let steps_1_and_2 = format!(
+        "{}{}grep -v {kept} volumes.txt > edited.txt && mv edited.txt volumes.txt && \
+         grep {retired} volumes.txt && grep {pinned} snapshots.txt",
+        volume_cleanup.list, backup_cleanup.list
+    );
+    run(&account, &steps_1_and_2).await;
+
+    let function = TestFunction::named("restore")
+        .account(&account)
+        .start()
+        .await;
+    function.invoke(applied["undo"].clone()).await.unwrap();
+    tag(&account, &pinned, "etcd-backup/keep", "true").await;
+
+    let deleted = volume_cleanup.delete_listed(&account, "volumes.txt").await;
+    assert_eq!(deleted, BTreeSet::from([inspected]));
+    let deleted = backup_cleanup
+        .delete_listed(&account, "snapshots.txt")
+        .await;
+    assert_eq!(deleted, unwanted.into_values().collect());
 }
 
 #[tokio::test]

@@ -37,9 +37,9 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    awk basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls moto_server
-    mount nsenter openssl pgrep pip ps python3 resize2fs rm rustup sha256sum sleep snapshot_ids sort tail tar tee terraform
-    xargs xxd
+    awk backups basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls
+    moto_server mount nsenter old_volumes openssl pgrep pip ps python3 resize2fs rm rustup sha256sum sleep snapshot_ids
+    sort tail tar tee terraform xargs xxd
     """.split()
 )
 
