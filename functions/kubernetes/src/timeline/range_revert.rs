@@ -379,6 +379,17 @@ fn add_expected_hashes(
     assessment: &TimelineAssessment<'_>,
     end: i64,
 ) {
+    // A deletion that starts in the range can reach an object after its end, as with `helm
+    // uninstall`. For that object, the range lasts until it is gone.
+    let mut removals = HashMap::new();
+    for assessed in &assessment.deletions {
+        if let Some(finished) = assessed.deletion.finished
+            && finished > end
+            && assessed.cause.started <= Some(end)
+        {
+            removals.insert(assessed.deletion.key, finished);
+        }
+    }
     let mut changed_again = HashSet::new();
     for assessed in &assessment.changes {
         let (key, change) = (assessed.recorded.key, &assessed.recorded.change);
@@ -392,7 +403,7 @@ fn add_expected_hashes(
             ObjectChangeKind::Created => !affected.expected_hashes.is_empty(),
             _ => false,
         };
-        if change.revision <= end {
+        if change.revision <= removals.get(&key).copied().unwrap_or(end) {
             affected.expected_hashes.clear();
         } else if is_later_change {
             changed_again.insert(key);

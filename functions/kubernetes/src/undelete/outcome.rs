@@ -294,6 +294,12 @@ pub(crate) enum UndeleteWarning {
     )]
     NewerRelease,
     #[error(
+        "Helm has replaced the records of these releases since the snapshot, so they are left \
+         unchanged. Put any restored values into the chart's values, because Helm's next upgrade \
+         can overwrite them"
+    )]
+    ReplacedRelease,
+    #[error(
         "you lack permission to list the records of these releases, so their old records are \
          restored even if Helm has since changed the releases. Check `helm history` afterwards"
     )]
@@ -348,31 +354,36 @@ pub(crate) enum UndeleteWarning {
 
 /// Warnings, each with the objects that it affects.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct UndeleteWarnings(BTreeMap<UndeleteWarning, BTreeSet<String>>);
+pub(crate) struct UndeleteWarnings {
+    by_warning: BTreeMap<UndeleteWarning, BTreeSet<String>>,
+    /// The objects of [`UndeleteWarning::Recreated`].
+    pub(crate) recreated: BTreeSet<ObjectIdentity>,
+}
 
 impl UndeleteWarnings {
     pub(crate) fn add(&mut self, warning: UndeleteWarning, object: impl fmt::Display) {
-        self.0
+        self.by_warning
             .entry(warning)
             .or_default()
             .insert(object.to_string());
     }
 
     pub(crate) fn remove(&mut self, warning: &UndeleteWarning, object: &str) {
-        if let Some(objects) = self.0.get_mut(warning) {
+        if let Some(objects) = self.by_warning.get_mut(warning) {
             objects.remove(object);
         }
-        self.0.retain(|_, objects| !objects.is_empty());
+        self.by_warning.retain(|_, objects| !objects.is_empty());
     }
 
     /// Iterates over the warnings and their objects, most severe first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&UndeleteWarning, &BTreeSet<String>)> {
-        self.0.iter()
+        self.by_warning.iter()
     }
 
-    pub(crate) fn extend(&mut self, Self(other): Self) {
-        for (warning, objects) in other {
-            self.0.entry(warning).or_default().extend(objects);
+    pub(crate) fn extend(&mut self, other: Self) {
+        self.recreated.extend(other.recreated);
+        for (warning, objects) in other.by_warning {
+            self.by_warning.entry(warning).or_default().extend(objects);
         }
     }
 }

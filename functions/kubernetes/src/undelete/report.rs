@@ -11,6 +11,7 @@ use super::outcome::{
     ObjectOutcome, UndeleteOutcome, UndeleteSkipReason, UndeleteWarning, UndeleteWarnings,
     WriteBlocker,
 };
+use crate::kinds::table::KindRule;
 
 /// Maximum number of objects listed in one warning.
 const MAX_LISTED_OBJECTS: usize = 50;
@@ -39,6 +40,12 @@ pub struct UndeleteReport {
     /// Whether any change in the time range was left unreverted.
     #[serde(skip)]
     pub has_unreverted_changes: bool,
+    /// The existing objects that were recreated with different contents.
+    #[serde(skip)]
+    pub recreated: Vec<Named>,
+    /// Whether `--overwrite` can replace any of the `recreated` objects.
+    #[serde(skip)]
+    pub can_replace_recreated: bool,
 }
 
 /// A record of the write that replaced an object.
@@ -82,6 +89,16 @@ impl UndeleteReport {
         });
         let mut report = Self {
             volumes_at_risk: volumes_at_risk.iter().cloned().collect(),
+            recreated: warnings
+                .recreated
+                .iter()
+                .cloned()
+                .map(Named::from)
+                .collect(),
+            can_replace_recreated: warnings
+                .recreated
+                .iter()
+                .any(|object| !object.kind.has_rule(KindRule::NeverReplaced)),
             ..Self::default()
         };
         for ObjectOutcome { identity, outcome } in outcomes {

@@ -192,6 +192,10 @@ impl<'a> ObjectPlanner<'a> {
                 }
                 return Ok(None);
             }
+            ReleaseState::Replaced => self.warnings.add(
+                UndeleteWarning::ReplacedRelease,
+                format!("{namespace}/{release}"),
+            ),
             // An upgrade needs no warning if the record still exists and the user is not trying to
             // overwrite it.
             ReleaseState::Changed => {
@@ -319,6 +323,9 @@ impl<'a> ObjectPlanner<'a> {
             return Ok(ObjectDecision::KEEP_EXISTING);
         };
         self.warnings.add(UndeleteWarning::Recreated, name);
+        if self.catalog.requested.contains(&self.id) {
+            self.warnings.recreated.insert(self.identity.clone());
+        }
         if can_overwrite
             && object.is_resource("persistentvolumeclaims")
             && let Some(old_volume) = bound_volume_name(stored)

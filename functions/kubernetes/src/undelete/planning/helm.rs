@@ -17,8 +17,11 @@ use crate::undelete::outcome::{UndeleteWarning, UndeleteWarnings};
 pub(super) enum ReleaseState {
     /// Every live release record is also in the snapshot.
     Unchanged,
-    /// The release was upgraded, rolled back or reinstalled.
+    /// The release was upgraded or rolled back.
     Changed,
+    /// None of the snapshot's records is left, as after a reinstall, so Helm cannot roll back to
+    /// the snapshot's state.
+    Replaced,
     /// The release was uninstalled with `--keep-history` (helm#4137). A rollback to `revision`
     /// redeploys it.
     Uninstalled { revision: u64 },
@@ -191,6 +194,7 @@ fn classify_release(
     live_by_revision: &BTreeMap<u64, &LiveHelmRecord>,
 ) -> Result<ReleaseState, DataError> {
     let mut has_changed = false;
+    let mut has_old_record = false;
     let mut deployed_in_snapshot = None;
     for (revision, live) in live_by_revision {
         let Some(id) = catalog.find_sibling(record, &live.name) else {
@@ -200,6 +204,7 @@ fn classify_release(
         let stored = catalog.metadata(id)?;
         let is_readable = !stored.uid.is_empty();
         has_changed |= is_readable && stored.labels != live.labels;
+        has_old_record |= !is_readable || stored.uid == live.uid || stored.labels == live.labels;
         if stored.uid == live.uid && has_status(&stored.labels, "deployed") {
             deployed_in_snapshot = Some(*revision);
         }
@@ -218,7 +223,8 @@ fn classify_release(
                 revision: deployed_in_snapshot.unwrap_or(*newest),
             }
         }
-        _ => ReleaseState::Changed,
+        _ if has_old_record => ReleaseState::Changed,
+        _ => ReleaseState::Replaced,
     })
 }
 
