@@ -49,6 +49,16 @@ pub(super) fn print(
     out.write_all(screen.render(&session.suggester(), colors).as_bytes())
 }
 
+/// Prints a screen to stderr.
+pub(super) fn print_to_stderr(screen: &Screen, session: &CliSession) {
+    if screen.is_empty() {
+        return;
+    }
+    session.spinner.clear();
+    let printed = print(&mut io::stderr(), screen, session);
+    drop(printed.and_then(|()| writeln!(io::stderr())));
+}
+
 /// Prompts the user and returns the trimmed input.
 pub(super) async fn prompt(message: &str) -> String {
     // Read the input even if the prompt cannot be written.

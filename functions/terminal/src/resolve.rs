@@ -8,16 +8,17 @@ use etcd_backup_contract::fields::{FieldName, flag};
 use etcd_backup_contract::restore::{Event, ListResult, ListedPoint, Mode, Response};
 use etcd_backup_contract::{defaults, field, text};
 use etcd_backup_core::model::ec2::ids::Cluster;
-use etcd_backup_core::model::point::by_time::{is_usable, newest_at};
+use etcd_backup_core::model::point::by_time::{LateStart, LaterInMinute, is_usable, newest_at};
 use etcd_backup_core::model::point::time_limit::parse_at;
-use etcd_backup_core::model::time_input::format_as_typed;
+use etcd_backup_core::model::time_input::{TypedMinute, format_as_typed};
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::restore::RestoreService;
 use jiff::{SignedDuration, Timestamp};
 
 use super::flags::RecoveryPointFlags;
-use super::screen::{time_string, time_with_age};
+use super::output::print_to_stderr;
+use super::screen::{Screen, time_string, time_with_age};
 use super::session::{CliSession, ResponseWithJson};
 use super::times::parse_time_flag;
 
@@ -43,24 +44,70 @@ macro_rules! point_fields {
 }
 pub(super) use point_fields;
 
+/// The recovery point that a time flag selects, and what else the time may mean.
+pub(super) struct PointAtTime {
+    flag: FieldName,
+    pub(super) time: Timestamp,
+    pub(super) point: Timestamp,
+    /// The points that were taken later in the minute, if the time has no seconds.
+    pub(super) later: Option<LaterInMinute>,
+    /// Whether no usable point follows, so that the history ends before the time.
+    pub(super) is_after_last_point: bool,
+}
+
+impl PointAtTime {
+    pub(super) fn names_point(&self) -> bool {
+        self.time == self.point
+    }
+
+    /// Asks which point is meant, if one was taken later in the typed minute.
+    pub(super) fn check_minute(&self) -> Result<(), Refusal> {
+        match &self.later {
+            Some(later) => Err(minute_question(later, Some(self.point), self.flag)),
+            None => Ok(()),
+        }
+    }
+
+    /// Names the points that were taken later in the typed minute, for a command that only reads.
+    pub(super) fn note_later_points(&self, session: &CliSession) {
+        let Some(later) = &self.later else { return };
+        let mut note = later.describe();
+        for point in later.points() {
+            let again = Remedy::Again(field_value(self.flag, point));
+            note.push(text![". For that, ", again]);
+        }
+        print_note(note, session);
+    }
+}
+
+fn print_note(note: Text, session: &CliSession) {
+    let mut screen = Screen::default();
+    screen.paragraph(note);
+    print_to_stderr(&screen, session);
+}
+
+fn minute_question(later: &LaterInMinute, earlier: Option<Timestamp>, flag: FieldName) -> Refusal {
+    let question = later.question(earlier, |time| Remedy::Again(field_value(flag, time)));
+    Refusal::new(RefusalKind::ChoiceRequired, question)
+}
+
 impl CliSession {
     /// Fills in the cluster and the etcd cluster where they are missing, and the recovery point for
-    /// `--at`.
+    /// `--at`. The caller must handle the other points that the time may mean.
     pub(super) async fn resolve_point(
         &mut self,
         fields: PointFields<'_>,
         at: Option<&str>,
-    ) -> Result<(), OperationError> {
+    ) -> Result<Option<PointAtTime>, OperationError> {
         let (cluster, etcd_cluster) = self
             .resolve_names(fields.cluster, fields.etcd_cluster, at)
             .await?;
-        if let Some(at) = at {
-            *fields.recovery_point = Some(
-                self.find_point_at(cluster, etcd_cluster, flag::AT, at)
-                    .await?,
-            );
-        }
-        Ok(())
+        let Some(at) = at else { return Ok(None) };
+        let found = self
+            .find_point_at(cluster, etcd_cluster, flag::AT, at)
+            .await?;
+        *fields.recovery_point = Some(found.point.to_string());
+        Ok(Some(found))
     }
 
     /// Fills in the cluster and the etcd cluster where they are missing, after checking `--at`.
@@ -113,7 +160,7 @@ impl CliSession {
         etcd_cluster: &str,
         flag: FieldName,
         input: &str,
-    ) -> Result<String, OperationError> {
+    ) -> Result<PointAtTime, OperationError> {
         let list = Event {
             mode: Some(Mode::List),
             cluster: Some(cluster.to_owned()),
@@ -127,8 +174,26 @@ impl CliSession {
             let reason = Text::join(warnings, ". ");
             return Err(Refusal::new(RefusalKind::NoSuchRecoveryPoint, reason).into());
         };
-        if let Some(point) = newest_at(points, time) {
-            return Ok(point.recovery_point.to_string());
+        let later =
+            TypedMinute::of(input, time).and_then(|minute| LaterInMinute::find(minute, points));
+        if let Some(point) = newest_at(points, time).map(|point| point.recovery_point) {
+            if let Some(late_start) = LateStart::find(time, points)
+                && point == time
+                && self.options.format().is_none()
+            {
+                print_note(text!["Note: ", late_start.describe()], self);
+            }
+            let mut usable = points.iter().filter(|point| is_usable(point));
+            return Ok(PointAtTime {
+                flag,
+                time,
+                point,
+                later,
+                is_after_last_point: usable.all(|usable| usable.recovery_point <= point),
+            });
+        }
+        if let Some(later) = later {
+            return Err(minute_question(&later, None, flag).into());
         }
         let mut reason = text![
             "{etcd_cluster} of {cluster} has no usable recovery point at or before ",

@@ -38,30 +38,29 @@ pub(super) struct ObjectDeletion {
     pub(super) is_never_replaced: bool,
     /// The object's churn profile, or `None` if it can never count as short-lived.
     pub(super) churn_profile: Option<ChurnProfile>,
-    /// The object's details, if it matches the filter.
-    pub(super) selected: Option<Box<DeletedObjectInfo>>,
+    /// The object's identity, if it matches the filter.
+    pub(super) selected: Option<Box<ObjectIdentity>>,
+    /// The contents of a selected object, or of an irreplaceable one, which may be restored with
+    /// its owner. `None` for expected churn. Most deletions are expected churn, so this avoids
+    /// decoding most objects.
+    pub(super) contents: Option<Box<DeletedContents>>,
 }
 
-/// A selected object's state just before its deletion.
-pub(super) struct DeletedObjectInfo {
-    pub(super) identity: ObjectIdentity,
-    /// The content hash, or `None` if the deletion is expected churn. Most deletions are expected
-    /// churn, so skipping their hashes avoids decoding most objects.
-    pub(super) content_hash: Option<u64>,
+/// An object's contents just before its deletion.
+pub(super) struct DeletedContents {
+    pub(super) hash: u64,
     /// The bound volume, if the object is a claim.
     pub(super) volume: Option<String>,
 }
 
-impl DeletedObjectInfo {
-    fn new(object: LoadedVersion, churn_rule: DeletionChurnRule) -> Self {
+impl DeletedContents {
+    fn new(object: &LoadedVersion) -> Self {
         let mut volume = None;
         if object.identity.kind.built_in_name() == "PersistentVolumeClaim" {
             volume = bound_volume_name(&object.contents()).map(str::to_owned);
         }
         Self {
-            content_hash: (churn_rule == DeletionChurnRule::IfCauseIsExpected)
-                .then(|| object.content_hash()),
-            identity: object.identity,
+            hash: object.content_hash(),
             volume,
         }
     }
@@ -114,11 +113,14 @@ pub(super) fn read_all(
         {
             deleted_controllers.push((uid, span.before));
         }
-        if matcher.matches(&object)? {
-            deletion.selected = Some(Box::new(DeletedObjectInfo::new(
-                object,
-                deletion.churn_rule,
-            )));
+        let is_selected = matcher.matches(&object)?;
+        if deletion.churn_rule == DeletionChurnRule::IfCauseIsExpected
+            && (is_selected || object.identity.kind.has_rule(KindRule::Irreplaceable))
+        {
+            deletion.contents = Some(Box::new(DeletedContents::new(&object)));
+        }
+        if is_selected {
+            deletion.selected = Some(Box::new(object.identity));
         }
         deletions.push(deletion);
     }
@@ -200,6 +202,7 @@ impl ObjectDeletion {
             is_never_replaced: object.kind_for_rules().has_rule(KindRule::NeverReplaced),
             churn_profile: object.churn_profile(),
             selected: None,
+            contents: None,
         }
     }
 

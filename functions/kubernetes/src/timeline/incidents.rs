@@ -110,7 +110,7 @@ impl Timeline {
             {
                 events.push(IncidentEvent {
                     started,
-                    object: &selected.identity,
+                    object: selected,
                     is_deleted: true,
                     is_namespace_cascade: namespace_deletions.contains(&started),
                 });

@@ -170,7 +170,7 @@ impl Timeline {
                 && let Some(revision) = assessed.deletion.started
             {
                 let deletion = ObjectChange {
-                    object: selected.identity.clone(),
+                    object: selected.as_ref().clone(),
                     revision,
                     time: None,
                     kind: ObjectChangeKind::Deleted,

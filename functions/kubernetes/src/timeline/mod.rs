@@ -19,6 +19,7 @@ mod deletion;
 mod deletion_span;
 mod expected;
 mod incidents;
+mod instances;
 mod leases;
 mod lifecycle;
 mod log;
@@ -27,7 +28,6 @@ mod object_revert;
 mod proximity;
 mod range_revert;
 mod reader;
-mod same_name;
 mod steady_writers;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -40,6 +40,7 @@ use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::text;
 use etcd_backup_etcd::files::DataError;
 use etcd_backup_etcd::history::History;
+use jiff::Timestamp;
 
 use self::assessment::{AssessedChange, Relevance};
 pub use self::automation::Automation;
@@ -52,6 +53,7 @@ pub use self::clock::{MAX_TICK_INTERVAL, RevisionClock};
 use self::deletion::ObjectDeletion;
 pub(crate) use self::expected::{generated_secret_controller, is_disposable};
 pub use self::incidents::{Incident, IncidentScope};
+pub(crate) use self::instances::ObjectInstance;
 use self::leases::LeaseCollector;
 pub use self::leases::{Tick, renewed_at};
 use self::lifecycle::LifecycleTracker;
@@ -63,7 +65,6 @@ pub(crate) use self::range_revert::{AffectedObject, ObjectImpact};
 pub use self::range_revert::{RangeRevert, RevisionBounds};
 use self::reader::VersionReader;
 pub(crate) use self::reader::hash_user_content;
-pub use self::same_name::SameNameObject;
 use self::unmatched::FilterChecklist;
 pub use self::unmatched::UnmatchedFilter;
 use crate::decoding::etcd_keys;
@@ -246,6 +247,23 @@ impl Timeline {
             change
         };
         self.assess().changes.iter().rev().map(complete).collect()
+    }
+
+    /// Whether the timeline shows that no selected object was created, changed or deleted after
+    /// `revision` and up to `time`.
+    #[must_use]
+    pub fn is_unchanged_between(&self, revision: i64, time: Timestamp) -> bool {
+        let reaches_time = self
+            .clock
+            .span()
+            .is_some_and(|span| time.duration_since(*span.end()) <= MAX_TICK_INTERVAL);
+        let is_covered = self.revision_range().contains(&revision)
+            && reaches_time
+            && !self.clock.has_gap_at(time)
+            && self.check_has_changes_since(revision).is_ok();
+        let between = revision + 1..=self.clock.last_revision_until(time);
+        let mut revisions = self.changes.iter().map(|recorded| recorded.change.revision);
+        is_covered && !revisions.any(|changed| between.contains(&changed))
     }
 
     /// Refuses if any changes from revision `first` on were dropped because there were too many

@@ -29,6 +29,7 @@ mod report;
 mod search;
 #[cfg(test)]
 mod tests;
+mod version_choice;
 mod versions;
 mod volume_snapshots;
 mod waves;
@@ -53,3 +54,4 @@ pub use search::{
     ClusterComparison, HistoryBoundary, IncidentSearch, SearchStep, SelectedIncident,
     UndeleteTarget,
 };
+pub use version_choice::{OtherVersion, VersionChoice};

@@ -98,7 +98,12 @@ impl UndeletePlan {
         }
         ClusterComparison {
             time,
-            later_deletions: self.later_deletions.values().copied().collect(),
+            is_fresh: false,
+            later_deletions: self
+                .later_deletions
+                .iter()
+                .map(|(id, deletion)| (self.catalog[*id].identity.clone(), *deletion))
+                .collect(),
             later_changes,
             has_replacements: self
                 .writes
@@ -124,6 +129,13 @@ impl UndeletePlan {
     #[must_use]
     pub fn has_reinstalled_crd_objects(&self) -> bool {
         !self.reinstalled_crd_objects.is_empty()
+    }
+
+    /// Returns the objects to write.
+    #[must_use]
+    pub fn written_objects(&self) -> BTreeSet<ObjectIdentity> {
+        let ids = self.writes.keys();
+        ids.map(|id| self.catalog[*id].identity.clone()).collect()
     }
 
     /// Returns the number of objects to write.

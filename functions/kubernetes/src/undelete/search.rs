@@ -7,7 +7,7 @@
 //! gap is compared with the cluster too. A second run selects the same target, because restored
 //! objects have new UIDs and the history does not change.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use jiff::Timestamp;
@@ -21,8 +21,11 @@ use crate::timeline::{ChurnDetector, Incident, IncidentScope, LaterChange, Timel
 pub struct ClusterComparison {
     /// The time of the recovery point's data.
     pub(crate) time: Option<Timestamp>,
+    /// Whether the recovery point was created for this run. A deletion after such a point happened
+    /// while the command was running, so it does not hide the incident that the user meant.
+    pub is_fresh: bool,
     /// Deletions after the recovery point, excluding automatic cleanup.
-    pub(crate) later_deletions: Vec<LaterDeletion>,
+    pub(crate) later_deletions: BTreeMap<ObjectIdentity, LaterDeletion>,
     /// Changes after the recovery point that `--overwrite` would revert. As more history is read, a
     /// change is removed from this list if a time range revert would skip all of its fields.
     pub(crate) later_changes: Vec<LaterChange>,
@@ -191,6 +194,15 @@ impl IncidentSearch {
         self.has_later_deletion(&self.latest_point)
     }
 
+    /// Returns the objects that were deleted after the latest recovery point, excluding churn. This
+    /// includes those that the search ignores because that point is fresh.
+    #[must_use]
+    pub fn deleted_after_history(&self) -> Vec<ObjectIdentity> {
+        self.notable_deletions(&self.latest_point)
+            .cloned()
+            .collect()
+    }
+
     /// Returns whether the search may still need the history period with these revisions. The
     /// period must belong to the most recently added segment.
     #[must_use]
@@ -276,7 +288,7 @@ impl IncidentSearch {
     /// read to check whether those deletions are only churn.
     fn check_later_deletions(&self, is_recent: bool) -> SearchStep {
         let may_be_churn = |segment: &SegmentSummary| {
-            let mut deletions = self.latest_point.later_deletions.iter();
+            let mut deletions = self.latest_point.later_deletions.values();
             deletions.all(|deletion| {
                 deletion.needs_more_history(self.latest_point.time, segment.start_time)
             })
@@ -298,7 +310,8 @@ impl IncidentSearch {
         SearchStep::Finish(match fallback {
             Some(found) => UndeleteTarget::Incident(found),
             None if self.latest_point.later_deletions.is_empty() => UndeleteTarget::Nothing,
-            None => UndeleteTarget::OnlyChurn,
+            None if self.deleted_after_history().is_empty() => UndeleteTarget::OnlyChurn,
+            None => UndeleteTarget::LatestPoint,
         })
     }
 
@@ -312,11 +325,23 @@ impl IncidentSearch {
     }
 
     fn has_later_deletion(&self, point: &ClusterComparison) -> bool {
+        let is_during_run = |object: &ObjectIdentity| {
+            self.latest_point.is_fresh && self.latest_point.later_deletions.contains_key(object)
+        };
+        !self.notable_deletions(point).all(is_during_run)
+    }
+
+    /// Returns the objects that were deleted after this point, excluding churn.
+    fn notable_deletions<'s>(
+        &'s self,
+        point: &'s ClusterComparison,
+    ) -> impl Iterator<Item = &'s ObjectIdentity> {
         let is_churn = |deletion: &LaterDeletion| {
             self.segments()
                 .any(|segment| deletion.is_churn(&segment.churn, point.time))
         };
-        !point.later_deletions.iter().all(is_churn)
+        let deletions = point.later_deletions.iter();
+        deletions.filter_map(move |(object, deletion)| (!is_churn(deletion)).then_some(object))
     }
 
     /// Finds the segment's latest incident that includes a deletion. If requested namespaces are

@@ -15,6 +15,7 @@ mod replacing;
 mod retries;
 mod searching;
 mod simulation;
+mod version_choice;
 
 use etcd_backup_contract::objects::Named;
 use serde_json::{Value, json};

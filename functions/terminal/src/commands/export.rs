@@ -132,9 +132,12 @@ impl CliCommand for ExportCommand {
         let is_list = event == Event::default() || event.mode == Some(Mode::List);
         let needs_etcd_cluster = !is_list && event.snapshot.is_none();
         if needs_etcd_cluster || self.when.at.is_some() {
-            session
+            let at = session
                 .resolve_point(point_fields!(event), self.when.at.as_deref())
                 .await?;
+            if let Some(at) = at {
+                at.check_minute()?;
+            }
         }
         session.related = restore_common::plan_follow_ups(
             CommandLine::from_request(event.clone()),

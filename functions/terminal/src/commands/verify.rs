@@ -9,6 +9,8 @@ use etcd_backup_contract::restore::{self, ResolvedRequest};
 use etcd_backup_contract::text;
 use etcd_backup_contract::verify::{Event, MemberReport, Response, VerifyResult};
 use etcd_backup_core::model::ec2::ids::SnapshotId;
+use etcd_backup_core::model::time_input::format_as_typed;
+use etcd_backup_core::verify::plan_with_typed_time;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::VerifyConfig;
 use etcd_backup_operations::aws::time;
@@ -96,10 +98,23 @@ impl CliCommand for VerifyCommand {
         let names_point =
             event.recovery_point.is_some() || event.at.is_some() || self.when.at.is_some();
         if event.snapshot.is_none() || self.when.at.is_some() {
-            session
+            let at = session
                 .resolve_point(point_fields!(event), self.when.at.as_deref())
                 .await?;
+            if let Some(at) = &at {
+                at.note_later_points(session);
+            }
             session.related.current = CommandLine::from_request(event.clone());
+            if let (Some(at), Some(input)) = (at, &self.when.at)
+                && at.later.is_some()
+            {
+                // The suggested plan keeps the time, so that it asks which point is meant.
+                let as_typed = Event {
+                    at: Some(format_as_typed(input, at.time)),
+                    ..event.clone()
+                };
+                event.plan = plan_with_typed_time(&as_typed, time::now()).map(Box::new);
+            }
         }
         // `verify` would only return this field, so the CLI applies it to the suggestion itself.
         let plan = event.plan.take_if(|plan| plan.is_plan());

@@ -16,6 +16,8 @@ mod point_in_time;
 mod reverts;
 mod stale_leases;
 mod time_ranges;
+mod typed_minute;
+mod versions;
 
 use std::time::Duration;
 

@@ -175,11 +175,12 @@ async fn original_is_restored_after_deleting_immutable_replacement() {
     let refused = ns.shell.run(&format!("{undelete} --yes")).await;
     assert!(refused.text().contains("Delete it with"), "{refused:?}");
     ns.delete("configmaps/page").await;
-    let repeated = ns.shell.run(&format!("{undelete} --dry-run")).await;
-    assert!(
-        repeated.text().contains("had replaced a deleted"),
-        "{repeated:?}"
-    );
+    let repeated = ns.shell.run(&format!("{undelete} --yes")).await;
+    assert_eq!(live_modes(&ns).await, [""; 0], "{repeated:?}");
+    ns.sh(&format!("{} --yes", suggestions(&repeated)[0])).await;
+    assert_eq!(live_modes(&ns).await, ["page right"]);
+
+    ns.delete("configmaps/page").await;
     ns.sh(&format!("{} --yes", suggestions(&refused)[0])).await;
     assert_eq!(live_modes(&ns).await, ["page right"]);
 }

@@ -61,7 +61,7 @@ pub(crate) struct ObjectCatalog {
 /// An object in the snapshot, without its contents.
 #[derive(Clone)]
 pub(crate) struct SnapshotObject {
-    key: HashId,
+    pub(crate) key: HashId,
     entry: IndexEntry,
     pub(crate) identity: ObjectIdentity,
     pub(crate) dir: KeyDir,

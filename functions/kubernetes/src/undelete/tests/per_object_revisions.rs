@@ -128,51 +128,22 @@ fn long_terminating_claim_is_restored_for_workload() {
     );
 }
 
+/// The range ends where the namespace's deletion starts, so its contents are deleted after it.
 #[test]
-fn repeated_deletion_restores_first_and_reports_second() {
-    let mut sim = UndeleteSimulation::with_objects(&[object_with_value("Secret login", "right")]);
-    let first = sim.delete("login");
-    sim.create(object_with_value("Secret login", "wrong"));
-    let second = sim.delete("login");
+fn object_recreated_after_cascade_is_replaced() {
+    let mut sim = setup_overwrite(&["Secret login"]);
+    sim.set_value("login", "rotated");
+    sim.wait(600);
+    let started = sim.start_deletion("a");
+    sim.delete("login");
+    sim.delete("a");
+    sim.create(empty_object("Namespace a"));
+    sim.create(object_with_value("Secret login", "stock"));
+    sim.back_up();
 
-    sim.undelete(&select_test_namespace());
-    assert_eq!(sim.value("login"), Some("right"));
-    let same_name_objects = sim
-        .timeline(&select_test_namespace())
-        .same_name_objects(revisions_between(first, second));
-    let found: Vec<_> = same_name_objects
-        .iter()
-        .map(|other| (other.is_later, other.moment.revision))
-        .collect();
-    assert_eq!(found, [(true, second - 1)]);
-}
-
-/// Based on velero#6033.
-#[test]
-fn restoring_recreated_claim_reports_original_volume() {
-    let claim = |volume| {
-        object(
-            "PersistentVolumeClaim data",
-            json!({"spec": {"volumeName": volume}}),
-        )
-    };
-    for (second_volume, expected) in [("empty", vec![Some("full".to_owned())]), ("full", vec![])] {
-        let mut sim = UndeleteSimulation::with_objects(&[claim("full")]);
-        sim.delete("data");
-        sim.create(claim(second_volume));
-        sim.wait(600);
-        let deleted = sim.delete("data");
-        sim.back_up();
-
-        let same_name_objects = sim
-            .timeline(&select_test_namespace())
-            .same_name_objects(revisions_between(deleted, deleted));
-        let volumes: Vec<_> = same_name_objects
-            .into_iter()
-            .map(|other| other.volume)
-            .collect();
-        assert_eq!(volumes, expected);
-    }
+    let range = revisions_between(started, started);
+    sim.revert_range(range, &select_test_namespace());
+    assert_eq!(sim.value("login"), Some("rotated"));
 }
 
 #[test]

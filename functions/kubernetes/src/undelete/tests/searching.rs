@@ -3,12 +3,12 @@
 use super::cluster::empty_object;
 use super::select_test_namespace;
 use super::simulation::{UndeleteSimulation, object_with_value, revisions_between};
-use crate::ObjectFilter;
 use crate::timeline::IncidentScope;
 use crate::undelete::later_deletion::LaterDeletion;
 use crate::undelete::{
     ClusterComparison, HistoryBoundary, IncidentSearch, SearchStep, UndeleteTarget,
 };
+use crate::{ObjectFilter, ObjectIdentity, ObjectKind};
 
 fn setup_secrets(names: &[&str]) -> UndeleteSimulation {
     let secret = |name| object_with_value(&format!("Secret {name}"), "good");
@@ -16,8 +16,13 @@ fn setup_secrets(names: &[&str]) -> UndeleteSimulation {
 }
 
 fn comparison_with_deletion() -> ClusterComparison {
+    let object = ObjectIdentity {
+        kind: ObjectKind::default(),
+        namespace: None,
+        name: "later".to_owned(),
+    };
     ClusterComparison {
-        later_deletions: vec![LaterDeletion::default()],
+        later_deletions: [(object, LaterDeletion::default())].into(),
         has_missing_objects: true,
         ..ClusterComparison::default()
     }
@@ -95,6 +100,37 @@ fn deletion_after_latest_point_is_selected_on_rerun() {
         sim.search(&select_test_namespace()),
         UndeleteTarget::LatestPoint
     );
+}
+
+#[test]
+fn deletion_after_fresh_point_is_selected_only_without_an_incident() {
+    for has_incident in [true, false] {
+        let mut sim = setup_secrets(&["earlier"]);
+        if has_incident {
+            sim.delete("earlier");
+        }
+        sim.back_up();
+        let fresh = ClusterComparison {
+            is_fresh: true,
+            ..comparison_with_deletion()
+        };
+        let mut search = IncidentSearch::new(fresh, IncidentScope::Deletions);
+        let timeline = sim.timeline(&select_test_namespace());
+        search.add_history(&timeline, HistoryBoundary::Gap);
+        // The point before the gap lacks only the same object.
+        search.add_point(comparison_with_deletion());
+        search.mark_exhausted();
+
+        let SearchStep::Finish(target) = search.next_step(true) else {
+            panic!("the search should be finished");
+        };
+        if has_incident {
+            assert!(matches!(target, UndeleteTarget::Incident(_)), "{target:?}");
+        } else {
+            assert_eq!(target, UndeleteTarget::LatestPoint);
+        }
+        assert_eq!(search.deleted_after_history().len(), 1);
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod point_in_time;
 mod points;
 mod segment;
 mod snapshots;
+mod unchanged;
 
 pub use bounds::{HistoryRange, LocatedRange};
 pub use cursor::{DEFAULT_LOOKBACK, HistoryCursor};

@@ -37,9 +37,9 @@ use crate::deployed::parse_response;
 use crate::failure::interrupted_read_error;
 use crate::filter::load_encryption_keys;
 use crate::input_file::{InputJson, parse_event};
-use crate::output::{CliOutput, ObjectStream};
-use crate::resolve::point_fields;
-use crate::screen::{describe_revision, time_string};
+use crate::output::{CliOutput, ObjectStream, print_to_stderr};
+use crate::resolve::{PointAtTime, point_fields};
+use crate::screen::{Screen, describe_revision, time_string};
 use crate::session::{CliSession, PruneOverride};
 use crate::settings::SettingOverrides;
 use crate::workflows::ctrl_c::run_until_ctrl_c;
@@ -146,9 +146,15 @@ async fn resolve_points(
     session: &mut CliSession,
 ) -> Result<(), OperationError> {
     if args.db.is_none() && event.snapshot.is_none() {
-        session
+        let at = session
             .resolve_point(point_fields!(event), args.at.as_deref())
             .await?;
+        if let Some(at) = at {
+            at.note_later_points(session);
+            if event.mode == Some(Mode::Get) && !at.names_point() {
+                note_missing_changes(&at, session);
+            }
+        }
     }
     if let Some(to_at) = &args.to_at {
         let Some(cluster) = &event.cluster else {
@@ -158,13 +164,31 @@ async fn resolve_points(
             )));
         };
         let name = event.etcd_cluster.as_deref().unwrap_or("main");
-        event.to = Some(
-            session
-                .find_point_at(cluster, name, flag::TO_AT, to_at)
-                .await?,
-        );
+        let at = session
+            .find_point_at(cluster, name, flag::TO_AT, to_at)
+            .await?;
+        at.note_later_points(session);
+        event.to = Some(at.point.to_string());
     }
     Ok(())
+}
+
+/// Notes that `get --at` reads an earlier state, because its output may be applied to a cluster.
+fn note_missing_changes(at: &PointAtTime, session: &CliSession) {
+    let now = time::now();
+    let as_of = format!("{:.0}", at.time.min(now));
+    let current = session.related.current.clone().without(flag::AT);
+    let mut exact = current.flag(field!(objects.as_of), Some(as_of));
+    if at.is_after_last_point && !session.options.invoke {
+        exact = exact.switch(flag::FRESH);
+    }
+    let point = time_string(at.point, now);
+    let mut screen = Screen::default();
+    screen.command(
+        format!("Changes after {point} are missing. To include them"),
+        exact,
+    );
+    print_to_stderr(&screen, session);
 }
 
 /// Runs the query in the deployed Lambda function.

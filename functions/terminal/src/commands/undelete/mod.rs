@@ -9,14 +9,14 @@ mod json_tests;
 mod older_state;
 mod pinning;
 mod proposer;
-mod same_name;
+mod questions;
 mod screen;
 mod time_range;
 mod undo_commands;
 
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, IsTerminal};
 
-use etcd_backup_contract::advice::{Remedy, enabled_flag};
+use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::objects::{Event, Moment};
@@ -37,10 +37,11 @@ use self::proposer::Proposer;
 use self::screen::UndeleteRenderer;
 use crate::command::CliCommand;
 use crate::filter::load_encryption_keys;
+use crate::incidents::undelete_command;
 use crate::input_file::InputJson;
 use crate::kubernetes::ClusterClient;
-use crate::output::{CliOutput, print, prompt};
-use crate::resolve::point_fields;
+use crate::output::{CliOutput, print_to_stderr, prompt};
+use crate::resolve::{PointAtTime, point_fields};
 use crate::screen::Screen;
 use crate::session::CliSession;
 use crate::settings::SettingOverrides;
@@ -67,7 +68,10 @@ impl CliCommand for UndeleteCommand {
         let keys = load_encryption_keys(self.filter.encryption_config.as_deref())?;
         let cluster = self.connect().await?;
 
-        let event = self.resolve_source(event, period, session).await?;
+        let (event, at) = self.resolve_source(event, period, session).await?;
+        if let Some(at) = at.as_ref().filter(|at| at.later.is_some()) {
+            return Err(ask(questions::about_time(at), session));
+        }
         let fresh_event = event.clone();
         let files = FileInputs {
             has_source: self.from.db.is_some(),
@@ -107,8 +111,20 @@ impl CliCommand for UndeleteCommand {
             }
             Err(cause) => return Err(cause),
         };
+        if let Some(at) = at.filter(|at| !at.names_point()) {
+            let revision = proposal.plan.revision();
+            if at.is_after_last_point
+                || !Box::pin(proposer.is_unchanged_between(revision, at.time)).await
+            {
+                return Err(ask(questions::about_time(&at), session));
+            }
+        }
+        let question = questions::about_proposal(&proposal, self.creates_point());
+        refuse_if_ambiguous(&proposal, question.as_ref())?;
+        if let Some(question) = question {
+            return Err(ask(question, session));
+        }
         if self.is_search() {
-            refuse_if_ambiguous(&proposal)?;
             refuse_unless_recent(&proposal)?;
         }
         let unpinned = session.related.current.clone();
@@ -169,11 +185,12 @@ impl UndeleteCommand {
         mut event: Event,
         period: Option<HistoryRange>,
         session: &mut CliSession,
-    ) -> Result<Event, OperationError> {
+    ) -> Result<(Event, Option<PointAtTime>), OperationError> {
         // Suggested commands include the etcd cluster only if the user specified it.
         let etcd_cluster = event.etcd_cluster.clone();
+        let mut at = None;
         if self.from.db.is_none() && event.snapshot.is_none() {
-            session
+            at = session
                 .resolve_point(point_fields!(event), self.from.when.at.as_deref())
                 .await?;
         }
@@ -184,7 +201,7 @@ impl UndeleteCommand {
             },
             period,
         );
-        Ok(event)
+        Ok((event, at))
     }
 
     /// Checks the plan, and executes it if it has writes and the user confirms.
@@ -209,7 +226,6 @@ impl UndeleteCommand {
             period,
             is_before_restore,
             source_warnings,
-            same_name_objects,
             ..
         } = proposal;
         // These warnings are appended to both the plan's report and the final report.
@@ -219,8 +235,6 @@ impl UndeleteCommand {
             .collect();
         warnings.extend(runner.check(&plan).await?);
         let mut report = plan.report();
-        let same_name_objects = same_name::retain_written(same_name_objects, &report);
-        warnings.extend(same_name::warnings(&same_name_objects));
 
         let screens = UndeleteRenderer {
             cluster,
@@ -228,7 +242,6 @@ impl UndeleteCommand {
             moment,
             period,
             is_before_restore,
-            same_name_objects: &same_name_objects,
             explanation,
             current: &session.related.current,
             verbose: session.options.verbose,
@@ -336,12 +349,8 @@ struct UndeleteOutput {
     last_revision: Option<i64>,
 }
 
-/// Prints a screen to stderr.
-fn print_to_stderr(screen: &Screen, session: &CliSession) {
-    if screen.is_empty() {
-        return;
-    }
-    session.spinner.clear();
-    let printed = print(&mut io::stderr(), screen, session);
-    drop(printed.and_then(|()| writeln!(io::stderr())));
+/// Refuses with a question. The answers' flags take the place of the command's own time.
+fn ask(question: Text, session: &mut CliSession) -> OperationError {
+    session.related.current = undelete_command(&session.related.current);
+    Refusal::new(RefusalKind::NotConfirmed, question).into()
 }

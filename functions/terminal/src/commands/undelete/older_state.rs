@@ -8,6 +8,7 @@ use etcd_backup_operations::aws::time;
 use jiff::Timestamp;
 
 use super::pinning::pinning_flags;
+use super::questions;
 use crate::command_line::CommandLine;
 use crate::incidents::{RevisionRange, undelete_command};
 use crate::screen::time_with_age;
@@ -21,7 +22,9 @@ pub(super) fn refuse_older_state(
     current: &mut CommandLine,
 ) -> Refusal {
     let mut offers = Vec::new();
-    if older.plan.write_count() > 0 || older.plan.has_missing_objects() {
+    if let Some(question) = questions::about_proposal(older, false) {
+        offers.push(text!["In the existing recovery points, ", question]);
+    } else if older.plan.write_count() > 0 || older.plan.has_missing_objects() {
         offers = offer_state(older, current);
     }
     if offers.is_empty() {

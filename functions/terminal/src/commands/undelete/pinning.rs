@@ -74,8 +74,14 @@ pub(super) fn pinning_flags(proposal: &UndeleteProposal, moment: Moment) -> Fiel
         };
         return period.flags();
     }
+    moment_flags(moment, proposal.is_before_restore)
+}
+
+/// Returns the flag for a point in time. That is a time if etcd has since been restored, because
+/// revisions are then ambiguous.
+pub(super) fn moment_flags(moment: Moment, is_before_restore: bool) -> Fields {
     match moment.as_of {
-        Some(time) if proposal.is_before_restore => field_value(field!(objects.as_of), time),
+        Some(time) if is_before_restore => field_value(field!(objects.as_of), time),
         _ => field_value(field!(objects.revision), moment.revision),
     }
 }
@@ -113,8 +119,11 @@ pub(super) fn refuse_unless_recent(proposal: &UndeleteProposal) -> Result<(), Re
 }
 
 /// Refuses if other objects changed after the latest deletion, because `--overwrite` could then
-/// refer to either incident.
-pub(super) fn refuse_if_ambiguous(proposal: &UndeleteProposal) -> Result<(), Refusal> {
+/// refer to either incident. `question` is what must be asked about the deletion itself.
+pub(super) fn refuse_if_ambiguous(
+    proposal: &UndeleteProposal,
+    question: Option<&Text>,
+) -> Result<(), Refusal> {
     let (PointInTimeReason::Incident { changed_later }, Some(moment)) =
         (&proposal.reason, proposal.moment)
     else {
@@ -160,11 +169,12 @@ pub(super) fn refuse_if_ambiguous(proposal: &UndeleteProposal) -> Result<(), Ref
     if let Some(time) = moment.as_of {
         deletion.push(text![" at ", time_with_age(time, time::now())]);
     }
-    sentences.push(text![
-        deletion,
-        ", ",
-        Remedy::Again(pinning_flags(proposal, moment))
-    ]);
+    if let Some(question) = question {
+        deletion.push(text![", note that ", question]);
+    } else {
+        deletion.push(text![", ", Remedy::Again(pinning_flags(proposal, moment))]);
+    }
+    sentences.push(deletion);
     Err(Refusal::new(
         RefusalKind::NotConfirmed,
         Text::join(sentences, ". "),

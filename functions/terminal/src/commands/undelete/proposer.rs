@@ -93,6 +93,18 @@ impl<'a> Proposer<'a, '_> {
         Ok((runner, proposal))
     }
 
+    /// Whether the history shows no change to the selection after `revision` and up to `time`. A
+    /// history that cannot be read shows nothing.
+    pub(super) async fn is_unchanged_between(&self, revision: i64, time: Timestamp) -> bool {
+        let reader = self.reader(None);
+        let points = self.request.from.clone();
+        let Ok(histories) = reader.open_history(None, None, points).await else {
+            return false;
+        };
+        let is_unchanged = histories.is_unchanged_between(revision, time).await;
+        is_unchanged.unwrap_or(false)
+    }
+
     async fn connect(
         &self,
         fresh_point: Option<Timestamp>,

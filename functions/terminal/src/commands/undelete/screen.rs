@@ -6,14 +6,13 @@ use etcd_backup_contract::advice::{Shell, Text, Tool};
 use etcd_backup_contract::fields::flag;
 use etcd_backup_contract::objects::{Moment, Named};
 use etcd_backup_contract::{field, printable, text};
-use etcd_backup_kubernetes::timeline::SameNameObject;
 use etcd_backup_kubernetes::undelete::{UndeletePlan, UndeleteReport, UnrestoredObject};
 use etcd_backup_operations::aws::time;
 use jiff::Timestamp;
 
 use super::explanation::SelectionExplanation;
 use super::flags::objects_command;
-use super::{fields_screen, same_name, undo_commands};
+use super::{fields_screen, undo_commands};
 use crate::command_line::CommandLine;
 use crate::filter::SELECTION_FIELDS;
 use crate::incidents::{describe_object, select_by_kind, undelete_command_at};
@@ -23,6 +22,8 @@ use crate::workflows::undelete::PlannedRange;
 
 /// The maximum number of reasons, and of objects per reason, listed without `--verbose`.
 const MAX_LISTED: usize = 10;
+/// The maximum number of objects named in a headline.
+const MAX_IN_HEADLINE: usize = 3;
 /// The patch that keeps a `PersistentVolume` after its claim is deleted.
 const RETAIN_PATCH: &str = r#"{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}"#;
 
@@ -37,8 +38,6 @@ pub(super) struct UndeleteRenderer<'a> {
     /// The reverted time range, or `None` if all objects come from one point in time.
     pub(super) period: Option<PlannedRange>,
     pub(super) is_before_restore: bool,
-    /// Other deleted objects that share a name with an object being written.
-    pub(super) same_name_objects: &'a [SameNameObject],
     pub(super) explanation: &'a SelectionExplanation,
     /// The command that repeats this run, without `--yes` and `--dry-run`.
     pub(super) current: &'a CommandLine,
@@ -110,11 +109,11 @@ impl UndeleteRenderer<'_> {
 
     /// Renders the outcome for the objects and suggests follow-up commands.
     pub(super) fn render_result(&self, report: &UndeleteReport) -> Screen {
-        let written = report.created.len() + report.replaced.len();
-        let mut screen = self.result_headline(written, report.failed.len());
+        let mut screen = self.result_headline(report);
         undo_commands::render(&mut screen, &report.overwritten, self.current);
         self.render_problems(&mut screen, report, "Failed");
         self.suggest_resume(&mut screen, report);
+        self.suggest_replacing_recreated(&mut screen, report);
         screen
     }
 
@@ -130,7 +129,7 @@ impl UndeleteRenderer<'_> {
                 ],
             )
         } else {
-            self.result_headline(0, report.failed.len())
+            self.result_headline(report)
         };
         if self.verbose {
             render_object_table(&mut screen, report);
@@ -145,7 +144,9 @@ impl UndeleteRenderer<'_> {
         self.suggest_resume(&mut screen, report);
         let could_overwrite =
             !report.existing.is_empty() && !self.current.has_flag(flag::OVERWRITE);
-        if report.failed.is_empty() && could_overwrite {
+        if report.can_replace_recreated {
+            self.suggest_replacing_recreated(&mut screen, report);
+        } else if report.failed.is_empty() && could_overwrite {
             screen.command(
                 "To see which of the existing objects differ from their old versions",
                 self.current
@@ -155,6 +156,18 @@ impl UndeleteRenderer<'_> {
             );
         }
         screen
+    }
+
+    fn suggest_replacing_recreated(&self, screen: &mut Screen, report: &UndeleteReport) {
+        if report.can_replace_recreated
+            && report.failed.is_empty()
+            && !self.current.has_flag(flag::OVERWRITE)
+        {
+            screen.command(
+                "To replace the recreated objects with their old versions",
+                self.current.clone().switch(flag::OVERWRITE),
+            );
+        }
     }
 
     fn suggest_resume(&self, screen: &mut Screen, report: &UndeleteReport) {
@@ -172,7 +185,9 @@ impl UndeleteRenderer<'_> {
         }
     }
 
-    fn result_headline(&self, written: usize, failed: usize) -> Screen {
+    fn result_headline(&self, report: &UndeleteReport) -> Screen {
+        let written = report.created.len() + report.replaced.len();
+        let failed = report.failed.len();
         let context = &self.cluster.context;
         let objects = count(written + failed, "object");
         if failed > 0 {
@@ -180,6 +195,13 @@ impl UndeleteRenderer<'_> {
                 HeadlineTone::Bad,
                 format!("Failed: {failed} of {objects} could not be restored"),
             )
+        } else if !report.recreated.is_empty() {
+            let differs = describe_recreated(&report.recreated);
+            let headline = match written {
+                0 => format!("Nothing was changed, but {differs}"),
+                _ => format!("Undeleted: {objects} in {context}, but {differs}"),
+            };
+            Screen::new(HeadlineTone::Attention, headline)
         } else if written > 0 {
             Screen::new(
                 HeadlineTone::Good,
@@ -311,10 +333,6 @@ impl UndeleteRenderer<'_> {
     /// Suggests commands for the object versions that this run does not write.
     fn suggest_other_versions(&self, screen: &mut Screen, report: &UndeleteReport) {
         let mut suggestions: Vec<(&str, Named, Moment)> = Vec::new();
-        for other in self.same_name_objects {
-            let label = if other.is_later { "later" } else { "earlier" };
-            suggestions.push((label, same_name::object_name(other), other.moment));
-        }
         for skipped in &report.left_out {
             suggestions.extend(
                 skipped
@@ -357,6 +375,18 @@ impl UndeleteRenderer<'_> {
             ));
         }
     }
+}
+
+/// Says that these objects differ, naming Secrets first, because those cannot be generated again.
+fn describe_recreated(objects: &[Named]) -> String {
+    let mut objects: Vec<&Named> = objects.iter().collect();
+    objects.sort_by_key(|object| object.kind != "Secret");
+    let names: Vec<String> = objects.into_iter().map(describe_object).collect();
+    if let [only] = &names[..] {
+        return format!("{only} differs from its deleted version");
+    }
+    let names = printable::join_truncated(&names, MAX_IN_HEADLINE, ", ");
+    format!("{names} differ from their deleted versions")
 }
 
 /// Formats a time range as `before revisions 4711 to 4730, at 2026-11-23 14:40:02 UTC (2m ago)`.

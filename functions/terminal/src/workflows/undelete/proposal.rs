@@ -4,12 +4,13 @@ use std::time::Duration;
 
 use etcd_backup_contract::objects::{Log, Moment, Named, Source};
 use etcd_backup_contract::warning::Warning;
-use etcd_backup_kubernetes::timeline::{RevisionBounds, SameNameObject};
-use etcd_backup_kubernetes::undelete::{ObjectVersion, UndeletePlan};
+use etcd_backup_kubernetes::ObjectIdentity;
+use etcd_backup_kubernetes::timeline::RevisionBounds;
+use etcd_backup_kubernetes::undelete::{ObjectVersion, UndeletePlan, VersionChoice};
 use jiff::Timestamp;
 
-/// The time limit for reading older history once the point in time is found. That history only adds
-/// context, and the user is waiting.
+/// The time limit for reading older history once the point in time is found, because the user is
+/// waiting.
 pub(super) const OLDER_HISTORY_TIMEOUT: Duration = Duration::from_secs(15);
 
 pub(crate) struct UndeleteProposal {
@@ -34,8 +35,13 @@ pub(crate) struct UndeleteProposal {
     pub(crate) log: Log,
     /// Whether the last 24 hours were read within the time limit.
     pub(crate) covers_last_day: bool,
-    /// Other deleted objects that share a name with an object that may be restored.
-    pub(crate) same_name_objects: Vec<SameNameObject>,
+    /// The other versions that the user could mean, unless a revision or a moment settles that.
+    pub(crate) version_choice: Option<VersionChoice>,
+    /// Whether a read failed in the history that would show such a version.
+    pub(crate) lacks_older_history: bool,
+    /// The objects that were deleted after this run's recovery point, if the plan reverts an
+    /// earlier deletion.
+    pub(crate) deleted_during_run: Vec<ObjectIdentity>,
 }
 
 /// The time range that a plan reverts.

@@ -78,6 +78,10 @@ impl<'a> UndeleteRunner<'a> {
         })
     }
 
+    pub(super) fn has_fresh_point(&self) -> bool {
+        self.options.is_fresh_snapshot
+    }
+
     pub(super) fn overwrites(&self) -> bool {
         self.options.overwrite
     }
@@ -196,7 +200,9 @@ impl<'a> UndeleteRunner<'a> {
                     reason: PointInTimeReason::Explicit,
                     log: Log::default(),
                     covers_last_day: true,
-                    same_name_objects: Vec::new(),
+                    version_choice: None,
+                    lacks_older_history: false,
+                    deleted_during_run: Vec::new(),
                 });
             }
             let result = self.cluster.run_queries(queries, &mut self.state).await;

@@ -15,12 +15,16 @@ use etcd_backup_operations::objects::{
     DEFAULT_LOOKBACK, HistoryCursor, HistoryPeriod, HistorySegment, ObjectsError, PeriodStart,
     gap_warning,
 };
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, timeout_at};
 
 use super::last_change;
 use super::proposal::{OLDER_HISTORY_TIMEOUT, PointInTimeReason, UndeleteProposal};
 use super::runner::UndeleteRunner;
+
+/// How long before an object's creation the history is always searched for a deleted object that
+/// it replaced. Controllers and deployment tools recreate an object well within this time.
+const RECREATION_WINDOW: SignedDuration = SignedDuration::from_hours(1);
 
 /// A contiguous part of the history, and what precedes it.
 struct LoadedPart {
@@ -96,7 +100,10 @@ impl SearchDriver<'_, '_> {
         let namespaces = self.histories.wanted().namespaces.clone();
         let comparison =
             |point: &UndeleteProposal| point.plan.comparison(&namespaces, point.as_of());
-        let mut search = IncidentSearch::new(comparison(&newest), self.scope);
+        let mut latest_point = comparison(&newest);
+        latest_point.is_fresh = self.runner.has_fresh_point();
+        let mut search = IncidentSearch::new(latest_point, self.scope);
+        let lost_since_latest = newest.plan.written_objects();
         // Track the latest point that has a matching object, and the most recently compared point.
         let mut fallback = newest;
         let mut compared = None::<UndeleteProposal>;
@@ -121,10 +128,18 @@ impl SearchDriver<'_, '_> {
             }
         };
 
+        let mut deleted_during_run = search.deleted_after_history();
+        deleted_during_run.retain(|object| lost_since_latest.contains(object));
+
         let mut proposal = match &target {
             UndeleteTarget::Incident(incident) => {
                 drop((fallback, compared));
-                return self.plan_incident_revert(incident).await;
+                let mut proposal = self.plan_incident_revert(incident).await?;
+                // The WAL can have a deletion that had not reached the point's database.
+                let restored = proposal.plan.written_objects();
+                deleted_during_run.retain(|object| !restored.contains(object));
+                proposal.deleted_during_run = deleted_during_run;
+                return Ok(proposal);
             }
             UndeleteTarget::LatestPoint => fallback.with_reason(PointInTimeReason::EndOfHistory),
             UndeleteTarget::Nothing => fallback.with_reason(PointInTimeReason::NoDeletion),
@@ -139,16 +154,14 @@ impl SearchDriver<'_, '_> {
         if target != UndeleteTarget::LatestPoint {
             // An object that was both created and deleted within a gap would go unnoticed.
             self.add_gap_warnings(self.parts.len());
+            proposal.deleted_during_run = deleted_during_run;
         }
         self.add_timeline_warnings();
-        if target == UndeleteTarget::LatestPoint {
-            proposal.covers_last_day = self.read_rest_of_day().await;
-            if let Some(LoadedPart { part, .. }) = self.parts.first() {
-                let first = part.timeline.revision_range().end() + 1;
-                proposal.same_name_objects = part
-                    .timeline
-                    .same_name_objects(RevisionBounds { first, last: None });
-            }
+        if matches!(
+            target,
+            UndeleteTarget::LatestPoint | UndeleteTarget::PointBeforeGap
+        ) {
+            self.find_other_versions(&mut proposal, 0).await?;
         }
         proposal.log = self.log();
         Ok(proposal)
@@ -281,11 +294,8 @@ impl SearchDriver<'_, '_> {
         self.add_timeline_warnings();
 
         // The plan is final, so history read from here on cannot change it.
-        proposal.covers_last_day =
-            incident.segment_index + 1 < self.parts.len() || self.read_rest_of_day().await;
-        if let Some(LoadedPart { part, .. }) = self.parts.get(incident.segment_index) {
-            proposal.same_name_objects = part.timeline.same_name_objects(revisions);
-        }
+        self.find_other_versions(&mut proposal, incident.segment_index)
+            .await?;
         proposal.log = self.log();
         let is_before_restore = proposal.is_before_restore;
         proposal.log.deletions.retain(|other| {
@@ -298,19 +308,55 @@ impl SearchDriver<'_, '_> {
         }))
     }
 
-    /// Reads the rest of the last 24 hours within a time limit, so that other incidents can be
-    /// listed. Returns whether it finished.
-    async fn read_rest_of_day(&mut self) -> bool {
-        let deadline = Instant::now() + OLDER_HISTORY_TIMEOUT;
+    /// Reads older history, and looks for other versions of the objects that the proposal restores
+    /// from the part with this index.
+    async fn find_other_versions(
+        &mut self,
+        proposal: &mut UndeleteProposal,
+        index: usize,
+    ) -> Result<(), ObjectsError> {
+        let created = proposal
+            .plan
+            .oldest_creation_since(self.now - DEFAULT_LOOKBACK)?;
+        let needed_since = created.map(|created| created - RECREATION_WINDOW);
+        proposal.covers_last_day = self.read_rest_of_day(needed_since).await;
+        proposal.lacks_older_history = !proposal.covers_last_day && !self.reaches(needed_since);
+
+        let restores_after = |number: usize| {
+            let newer = self.parts.iter().take(number);
+            newer.filter(|part| part.may_follow_restore).count()
+        };
+        let mut timelines = Vec::new();
+        for (number, LoadedPart { part, .. }) in self.parts.iter().enumerate() {
+            if restores_after(number) == restores_after(index) {
+                timelines.push(&part.timeline);
+            }
+        }
+        proposal.version_choice = proposal.plan.version_choice(&timelines, &(0..=i64::MAX))?;
+        Ok(())
+    }
+
+    /// Reads the rest of the last 24 hours, and returns whether it finished. The history before
+    /// `needed_since` is read only within a time limit.
+    async fn read_rest_of_day(&mut self, needed_since: Option<Timestamp>) -> bool {
+        let mut deadline = None;
         while let Some(last) = self.parts.last_mut() {
             last.part.periods.clear();
             // Deletions from before an etcd restore are not part of this cluster's history.
             if last.may_follow_restore || !self.histories.has_recent_period(self.now) {
                 break;
             }
+            if self.reaches(needed_since) {
+                deadline.get_or_insert(Instant::now() + OLDER_HISTORY_TIMEOUT);
+            }
             // Apply the timeout only to the download, because canceling `add_interval` would lose
             // the timeline that it is extending.
-            let is_added = match timeout_at(deadline, Box::pin(self.histories.next())).await {
+            let download = Box::pin(self.histories.next());
+            let read = match deadline {
+                Some(deadline) => timeout_at(deadline, download).await,
+                None => Ok(download.await),
+            };
+            let is_added = match read {
                 Ok(Ok(Some(period))) => self.add_interval(period).await.is_ok(),
                 Ok(Ok(None)) => break,
                 Ok(Err(_)) | Err(_) => false,
@@ -320,6 +366,13 @@ impl SearchDriver<'_, '_> {
             }
         }
         true
+    }
+
+    /// Whether the history has been read back to this time, if there is one.
+    fn reaches(&self, time: Option<Timestamp>) -> bool {
+        let oldest = self.parts.last();
+        let span = oldest.and_then(|oldest| oldest.part.timeline.clock().span());
+        time.is_none_or(|time| span.is_some_and(|span| *span.start() <= time))
     }
 
     fn is_before_restore(&self, part: usize) -> bool {

@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_core::objects::PointInTimeSelector;
 use etcd_backup_kubernetes::timeline::{IncidentScope, LogScope, UnmatchedFilter};
 use etcd_backup_operations::objects::{HistoryCursor, HistoryRange, LocatedRange, ObjectsError};
 
@@ -23,6 +24,7 @@ pub(crate) async fn plan_range_revert(
         mut revisions,
         is_before_restore,
     } = histories.locate(bounds, scope).await?;
+    let requested = revisions.first..=revisions.last.unwrap_or(i64::MAX);
     revisions.last = revisions.last.or(runner.implicit_range_end(&part));
     let mut proposal = runner
         .plan_range(&part, revisions, scope, histories.wanted())
@@ -34,7 +36,12 @@ pub(crate) async fn plan_range_revert(
     });
     proposal.log.until = part.timeline.clock().end();
     proposal.is_before_restore = is_before_restore;
-    proposal.same_name_objects = part.timeline.same_name_objects(revisions);
+    // A revision settles which deletion of an object is meant: the first one from there on.
+    if matches!(bounds.since, PointInTimeSelector::Time(..)) {
+        proposal.version_choice = proposal
+            .plan
+            .version_choice(&[&part.timeline], &requested)?;
+    }
     for unseen in part.timeline.unmatched() {
         if matches!(unseen, UnmatchedFilter::Manager(_)) {
             proposal.add_warnings([Warning::new(
