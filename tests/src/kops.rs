@@ -147,6 +147,10 @@ impl KopsCluster<'_> {
     /// Deletes a member's volume and returns its ID.
     pub async fn destroy_volume(&mut self, etcd: &str, member: &str) -> String {
         let id = self.volume(etcd, member).to_owned();
+        let listed = self.account.volume(&id).await;
+        if listed.is_some_and(|volume| volume.instance.is_some()) {
+            self.account.detach(&id).await;
+        }
         self.account.delete_volume(&id).await;
         self.volumes.remove(&(etcd.to_owned(), member.to_owned()));
         id
@@ -208,6 +212,13 @@ impl KopsCluster<'_> {
         ]);
         self.account.change_instances(&instance).tags(&tags).await;
         instance
+    }
+
+    /// Attaches every volume, so that the cluster counts as running.
+    pub async fn attach_all(&self) {
+        for volume in self.volumes() {
+            self.attach(&volume.etcd, &volume.member).await;
+        }
     }
 
     /// Attaches a member's volume to a new instance in its zone, and returns the instance ID.

@@ -52,6 +52,9 @@ impl Fixture {
             .change_volumes(cluster.volume("main", "a"))
             .encrypted_with(None)
             .await;
+        if matches!(job, Job::Backup) {
+            cluster.attach_all().await;
+        }
         let mut snapshots = Vec::new();
         for hours in [4, 3, 2] {
             snapshots.extend(

@@ -212,7 +212,8 @@ async fn functions_back_up_prune_restore_and_undo() {
 
         let now = Timestamp::now();
         let mut backups = Vec::new();
-        for hours in [2, 1, 0] {
+        // No node has the volumes, so scheduled pruning lags by two points.
+        for hours in [4, 3, 2, 1, 0] {
             let time = now - SignedDuration::from_hours(hours);
             backups.push(
                 send(&backup, events::scheduled(&time.to_string()))
@@ -247,7 +248,7 @@ async fn functions_back_up_prune_restore_and_undo() {
         let undo = async |event| {
             send(&restore, event).await.unwrap();
         };
-        Box::pin(cluster.assert_restore_and_undo(&backups[2], follow_summaries, undo)).await;
+        Box::pin(cluster.assert_restore_and_undo(&backups[4], follow_summaries, undo)).await;
     }
 }
 

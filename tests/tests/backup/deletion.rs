@@ -21,6 +21,9 @@ fn accept_deletion_event(cluster: &str) -> Value {
 async fn set_up_deleted_cluster(account: &LocalAccount) {
     for name in [CLUSTER, DELETED_CLUSTER] {
         let mut cluster = KopsCluster::builder(name).create(account).await;
+        if name != DELETED_CLUSTER {
+            cluster.attach_all().await;
+        }
         for etcd in ["main", "events"] {
             cluster.past_point(etcd, &hours_ago(2)).await;
             cluster.verified_point(etcd, &hours_ago(1)).await;

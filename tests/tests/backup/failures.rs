@@ -15,6 +15,7 @@ async fn member_failure_is_isolated_and_retried_alone() {
     let cluster = KopsCluster::builder("k8s.example.com")
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster.seed_hourly_points("main", &hours_ago(2), 3).await;
     cluster.seed_hourly_points("events", &hours_ago(2), 3).await;
     let create = account
@@ -131,6 +132,7 @@ async fn near_deadline_remaining_work_is_skipped_and_reported() {
     let cluster = KopsCluster::builder("k8s.example.com")
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster.seed_hourly_points("main", &hours_ago(2), 3).await;
     cluster.seed_hourly_points("events", &hours_ago(2), 3).await;
     let function = TestFunction::named("backup").account(&account);

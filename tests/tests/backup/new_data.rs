@@ -18,6 +18,7 @@ pub(crate) async fn set_up_replaced_data(account: &LocalAccount) {
         .etcd(["main"])
         .create(account)
         .await;
+    cluster.attach_all().await;
     let old: fn(&str) -> DiskFixture = |member| DiskFixture::from_set("3.5-close-0", member);
     for (hours, disk) in [(2, old), (1, |member| DiskFixture::for_member(member))] {
         for (member, snapshot) in cluster.past_point("main", &hours_ago(hours)).await {

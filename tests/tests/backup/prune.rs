@@ -16,6 +16,7 @@ async fn similar_foreign_snapshots_are_not_pruned() {
         .etcd(["main"])
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster.seed_hourly_points("main", &hours_ago(2), 2).await;
     let a = cluster.get("main", "a");
     let start = hours_ago(50);
@@ -62,6 +63,7 @@ async fn locked_or_possibly_locked_snapshots_are_kept() {
         .single_node()
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster.seed_hourly_points("main", &hours_ago(2), 8).await;
     let snapshots = account.snapshots().await;
     // Lock the oldest snapshots, as many as one run may delete.
@@ -109,6 +111,7 @@ async fn rejected_deletion_warns_but_missing_snapshot_does_not() {
         .single_node()
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster.seed_hourly_points("main", &hours_ago(2), 5).await;
     let snapshots = account.snapshots().await;
     account
@@ -145,6 +148,7 @@ async fn snapshot_retry_does_not_queue_behind_deletions() {
         .single_node()
         .create(&account)
         .await;
+    cluster.attach_all().await;
     cluster
         .seed_hourly_points("events", &hours_ago(2), 41)
         .await;

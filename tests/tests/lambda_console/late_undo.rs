@@ -41,8 +41,9 @@ async fn old_volume_that_returns_by_accident_raises_the_alarm_once() {
     account.tag(&old.id, &old.tags).await;
     site.cluster.attach("main", "a").await;
     let step = site.status().await["etcd_clusters"][0]["next_steps"][0].to_string();
-    let advice = format!("{restored} has the newer data");
-    assert!(step.contains(&advice), "{step}");
+    // An undo would look the same, so neither is preferred.
+    assert!(step.contains(restored) && step.contains(&old.id), "{step}");
+    assert!(!step.contains("has the newer data"), "{step}");
     remove_tags(&account, restored).await;
 
     site.back_up_after(1, EARLIER).await;

@@ -103,6 +103,7 @@ impl BackupModel<'_> {
 
     async fn delete_volume(&mut self, n: usize) {
         if let Some(volume) = self.members[n].volume.take() {
+            self.account.detach(&volume).await;
             self.account.delete_volume(&volume).await;
         }
     }
@@ -113,6 +114,8 @@ impl BackupModel<'_> {
             .tags(tags)
             .create(self.account)
             .await;
+        let node = self.account.run_instance(zone).await;
+        self.account.attach(&volume, &node, "/dev/xvdu").await;
         self.members[n].volume = Some(volume);
     }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-use super::points::{BackupModelPoint, PointsBySlot};
+use super::points::{BackupModelPoint, BackupModelSnapshot, PointsBySlot};
 use super::verdicts::RetentionVerdict;
 
 const HOUR: i64 = 3600;
@@ -158,6 +158,16 @@ pub(super) fn retention_decisions(
         }
     }
     let held_until = last_blank_quorum(points);
+    let has_last_snapshot = |slot: i64, point: &BackupModelPoint| {
+        let later = || points.range(slot + 1..).flat_map(|(_, later)| &later.0);
+        point.0.iter().any(|own| {
+            let is_last = |is_good: fn(&BackupModelSnapshot) -> bool| {
+                is_good(own) && !later().any(|it| it.volume == own.volume && is_good(it))
+            };
+            is_last(|it| it.state == "completed" && it.verdict != RetentionVerdict::Corrupt)
+                || is_last(|it| it.verdict == RetentionVerdict::Ok)
+        })
+    };
     let decide = |slot: i64, point: &BackupModelPoint| match ignoring_verdicts
         .get(&slot)
         .or_else(|| kept.get(&slot))
@@ -178,6 +188,9 @@ pub(super) fn retention_decisions(
         None if newest.is_none_or(|newest| newest - slot < DAY) => ExpectedRetention::Keep(
             "its point is partial and less than a day older than the latest complete one",
         ),
+        None if has_last_snapshot(slot, point) => {
+            ExpectedRetention::Keep("its point is partial and has a volume's last good snapshot")
+        }
         None => ExpectedRetention::Delete,
     };
     points

@@ -91,6 +91,7 @@ impl<'a> BackupModel<'a> {
                 .create(account)
                 .await;
             let seeded = seed_points(account, &mut cluster, setup, slot).await;
+            cluster.attach_all().await;
             if name == SECOND_CLUSTER && setup.second_cluster == SecondCluster::OutOfScope {
                 out_of_scope = seeded;
                 continue;

@@ -23,6 +23,13 @@ async fn status_reports_data_replacement_until_accepted() {
         for (state, exit_code) in [("before", 1), ("after", 0)] {
             let account = LocalAws::account();
             account.load_state(&recorded[state]).await;
+            // The recordings have no nodes, which the status would report.
+            for volume in account.volumes().await {
+                if volume.tags.contains_key("k8s.io/etcd/main") {
+                    let node = account.run_instance(&volume.zone).await;
+                    account.attach(&volume.id, &node, "/dev/xvdu").await;
+                }
+            }
             let status = TestShell::new(&account).run("status").await;
             assert_eq!(status.code, exit_code, "{}: {status:?}", recorded.version);
         }

@@ -48,6 +48,8 @@ async fn locked_point_survives_pruning() {
         [CLUSTER, "other.example.com"].map(|name| KopsCluster::builder(name).single_node());
     let cluster = cluster.create(&account).await;
     let neighbor = neighbor.create(&account).await;
+    cluster.attach_all().await;
+    neighbor.attach_all().await;
     let slot = hours_ago(4);
     let selected = [
         cluster.past_point("main", &slot).await,

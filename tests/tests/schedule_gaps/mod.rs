@@ -40,10 +40,7 @@ async fn check(incident: Incident, sampled: (Stages, bool)) {
 async fn find_failures(procedure: Procedure, step: usize) -> Vec<String> {
     let (expected, gaps) = procedure.run(None).await;
     let expected = expected.unwrap_or_else(|error| panic!("{procedure:?}: {error}"));
-    assert!(
-        expected.recommends_all_writes,
-        "{procedure:?}: {expected:?}"
-    );
+    assert_eq!(expected, procedure.right_outcome(), "{procedure:?}");
     println!("{procedure:?} has {} gaps", gaps.len());
 
     let mut failures = Vec::new();

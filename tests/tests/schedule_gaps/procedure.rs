@@ -41,7 +41,7 @@ pub(super) struct Procedure {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Outcome {
     restored: Writes,
-    pub recommends_all_writes: bool,
+    recommends_all_writes: bool,
     reports_loss: bool,
     /// Whether `DataReplaced` has fired without a wipe.
     has_false_alarm: bool,
@@ -51,6 +51,15 @@ pub(super) struct Outcome {
 type Obstacle = String;
 
 impl Procedure {
+    pub(super) fn right_outcome(self) -> Outcome {
+        Outcome {
+            restored: Writes::from(["first"]),
+            recommends_all_writes: true,
+            reports_loss: self.incident == Incident::Wiped && self.is_undone,
+            has_false_alarm: false,
+        }
+    }
+
     pub(super) fn is_as_good(self, outcome: &Outcome, expected: &Outcome) -> bool {
         let has_newer_data =
             self.incident == Incident::Wiped && outcome.restored.is_superset(&expected.restored);

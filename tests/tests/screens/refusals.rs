@@ -56,6 +56,8 @@ async fn invalid_arguments_show_accepted_values() {
         assert_refused(&mut user, arguments).await;
     }
     user.skip_suggestions("etcd-backup verify");
+    assert!(account.writes().await.is_empty());
+    cluster.attach_all().await;
     assert_eq!(user.run("status --cluster k8s").await.code, 1);
     user.run("list --etcd-cluster mian").await;
     for command in ["status", "backup --dry-run --exit-code"] {
@@ -70,12 +72,10 @@ async fn invalid_arguments_show_accepted_values() {
     }
     user.skip_suggestions("etcd-backup backup");
     user.note("With a second cluster:");
-    KopsCluster::builder("other.example.com")
-        .etcd(["main"])
-        .create(&account)
-        .await
-        .verified_point("main", POINT)
-        .await;
+    let other = KopsCluster::builder("other.example.com").etcd(["main"]);
+    let other = other.create(&account).await;
+    other.verified_point("main", POINT).await;
+    other.attach_all().await;
     account.clear_calls().await;
     assert_eq!(user.run("plan --replace").await.code, 2);
     assert_eq!(user.run("status").await.code, 0);

@@ -17,7 +17,7 @@ async fn suggestions_lead_to_first_verified_backup() {
     user.run("list").await;
     assert_eq!(user.run("backup --dry-run --exit-code").await.code, 1);
     user.note("kops makes a cluster.");
-    create_cluster(&account, &["main"]).await;
+    let cluster = create_cluster(&account, &["main"]).await;
     assert_eq!(user.run("backup --dry-run --exit-code").await.code, 0);
     user.skip_suggestions("etcd-backup backup");
     assert_eq!(user.run("list --cluster k8s.example.com").await.code, 1);
@@ -37,6 +37,7 @@ async fn suggestions_lead_to_first_verified_backup() {
             .put_disk(&snapshot.id, &DiskFixture::for_member(member).blocks)
             .await;
     }
+    cluster.attach_all().await;
     assert_eq!(run_status(&mut user).await, 1);
     user.run_last_suggestion().await;
     assert_eq!(user.run_last_suggestion().await.code, 0);
@@ -67,6 +68,7 @@ async fn suggestions_lead_to_first_verified_backup() {
 async fn list_reports_all_problems() {
     let account = LocalAws::account();
     let mut cluster = create_cluster(&account, &["events", "main"]).await;
+    cluster.attach_all().await;
     let mut user = Transcript::new(&account).await;
     cluster
         .seed_hourly_points("main", "2026-11-22T22:00:00Z", 9)
@@ -156,6 +158,7 @@ async fn status_suggests_fix_for_missing_tag() {
     let cluster = create_cluster(&account, &["main"]).await;
     let mut user = Transcript::new(&account).await;
     cluster.verified_point("main", POINT).await;
+    cluster.attach_all().await;
     account
         .untag(cluster.volume("main", "b"), &["KubernetesCluster"])
         .await;
@@ -224,10 +227,9 @@ async fn verify_reports_damaged_snapshot() {
 #[tokio::test]
 async fn status_sends_all_listings_concurrently() {
     let account = LocalAws::account();
-    create_cluster(&account, &["main"])
-        .await
-        .verified_point("main", POINT)
-        .await;
+    let cluster = create_cluster(&account, &["main"]).await;
+    cluster.verified_point("main", POINT).await;
+    cluster.attach_all().await;
     let shell = Transcript::new(&account).await.shell;
     account.clear_calls().await;
     let describe_calls = || async {

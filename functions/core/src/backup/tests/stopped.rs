@@ -76,6 +76,22 @@ fn every_point_outlasts_two_hours_or_two_backups() {
 }
 
 #[test]
+fn manual_backups_do_not_shorten_the_lag() {
+    let mut schedule = Schedule::after_two_days("keep-last=1", 360);
+    let planned = schedule.slots();
+    for minutes in [300, 1] {
+        let time = schedule.points[0].slot.time() + SignedDuration::from_mins(minutes);
+        let mut manual = point(&Slot::at(time).to_string(), &[Completed; 3]);
+        manual.snapshots.iter_mut().for_each(|it| it.manual = true);
+        schedule.points.insert(0, manual);
+    }
+
+    schedule.run(true);
+
+    assert!(schedule.slots().is_superset(&planned));
+}
+
+#[test]
 fn slow_stopped_month_keeps_only_what_was_pruned_in_the_last_two_hours() {
     let mut running = Schedule::after_two_days(DEFAULT_POLICY, 60);
     let mut stopped = running.clone();

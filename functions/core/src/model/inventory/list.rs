@@ -130,7 +130,7 @@ pub(crate) fn listed_point(
         cluster: etcd_cluster.cluster.to_string(),
         etcd_cluster: etcd_cluster.name.to_string(),
         recovery_point: point.slot.time(),
-        taken: selected.values().map(|snapshot| snapshot.started).max(),
+        taken: point.last_start(),
         state: point.state(),
         flaw: point.defect().map(|flaw| flaw.to_string()),
         age_seconds: now.duration_since(point.slot.time()).as_secs(),

@@ -14,6 +14,11 @@ const MIN_LAG_POINTS: usize = 2;
 /// Splits the points into the most recent ones, which must not make any point expire, and the rest.
 pub(super) fn split_at_lag(newest_first: &[RecoveryPoint]) -> (&[RecoveryPoint], &[RecoveryPoint]) {
     let is_recent = |point: &RecoveryPoint| newest_first[0].slot.since(point.slot) < LAG;
-    let recent = newest_first.partition_point(is_recent).max(MIN_LAG_POINTS);
-    newest_first.split_at(recent.min(newest_first.len()))
+    let mut recent = newest_first.partition_point(is_recent);
+    // Manual backups before a rollback must not use up the lag.
+    let scheduled = (1..).zip(newest_first).filter(|(_, it)| !it.is_manual());
+    for (count, _) in scheduled.take(MIN_LAG_POINTS) {
+        recent = recent.max(count);
+    }
+    newest_first.split_at(recent)
 }

@@ -8,7 +8,9 @@ use super::regions::CopiedPoints;
 use super::replacement::DataReplacement;
 use super::*;
 use crate::model::ec2::ids::{Region, SnapshotId};
+use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{MEMBERS, main_etcd_cluster, point};
+use crate::model::restore_tags::retirement::retire;
 use crate::model::snapshot::SnapshotState::Completed;
 
 pub(super) fn point_at(hour: u8) -> RecoveryPoint {
@@ -56,6 +58,29 @@ fn detects_new_cluster_id_or_lower_revision() {
             Some((if expected.is_some() { 1 } else { 4 }, 5))
         );
     }
+}
+
+#[test]
+fn point_in_the_middle_of_an_undo_is_no_replacement_even_if_a_member_has_rejoined() {
+    let restored = |hour, revision| {
+        let mut point = with_new_volumes(point_at(hour).with_etcd_state("c1", revision), &MEMBERS);
+        Arc::make_mut(&mut point.snapshots[2].volume).created_blank = true;
+        point
+    };
+    let old = point_at(1).with_etcd_state("c1", 500);
+    let points = [restored(4, 700), restored(2, 600), old];
+    let mut withdrawn = Volume::for_member("a");
+    withdrawn.id = points[0].snapshots[0].volume.id.clone();
+    let retirement = retire(&withdrawn, None, None, point_at(3).slot.time());
+    withdrawn.tags.extend(retirement.unwrap().write);
+
+    let volumes = [withdrawn];
+    let lineage = Lineage::trace(&points, LineageSources::new(&volumes, &[], &[]));
+
+    assert_eq!(lineage.replacement(Some(points[0].slot)), None);
+    let best = lineage.branch(None);
+    assert_eq!(best.continuity(points[0].slot), Continuity::Discarded);
+    assert_eq!(best.continuity(points[2].slot), Continuity::Continues);
 }
 
 #[test]

@@ -20,6 +20,7 @@ use crate::model::ec2::volume::Volume;
 use crate::model::point::deletion::{accepted_at, split_by_cluster, starts_new_cluster};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::raft::quorum;
+use crate::model::snapshot::ManagedSnapshot;
 
 /// If withdrawn volumes are backed up for longer than this, they have returned after their undo.
 const MAX_UNDO_DURATION: SignedDuration = SignedDuration::from_hours(24);
@@ -125,6 +126,14 @@ fn volumes_in_use<'a>(members: &[(Member, &'a Volume)]) -> Vec<&'a Volume> {
         .collect()
 }
 
+/// Leaves out the members with several volumes, because nothing shows which they used.
+fn unambiguous_snapshots(point: &RecoveryPoint) -> Vec<&ManagedSnapshot> {
+    let ambiguous = point.ambiguous_members();
+    let mut snapshots = point.started_snapshots();
+    snapshots.retain(|member, _| !ambiguous.contains(member));
+    snapshots.into_values().collect()
+}
+
 impl<'a> Tracer<'a> {
     fn new(points: &'a [RecoveryPoint], sources: LineageSources<'a>) -> Self {
         let mut tracer = Self {
@@ -161,9 +170,11 @@ impl<'a> Tracer<'a> {
             return true;
         };
         // An undo has not happened yet while backups still find the volumes that it withdraws.
-        let fork = self.forks.get(withdrawn);
-        let mut volumes = point.snapshots.iter().map(|snapshot| &snapshot.volume.id);
-        let is_unfinished = fork.is_some() && volumes.all(|id| self.forks.get(id) == fork);
+        let (fork, snapshots) = (self.forks.get(withdrawn), unambiguous_snapshots(point));
+        let volumes: Vec<VolumeOrigin<'_>> = snapshots.into_iter().map(Into::into).collect();
+        let is_unfinished = fork.is_some()
+            && volumes.iter().any(|it| self.forks.get(it.id) == fork)
+            && self.most_common_line(&volumes) == Some(self.lineage.current_line());
         !is_unfinished || point.started().duration_since(time) > MAX_UNDO_DURATION
     }
 
@@ -190,11 +201,7 @@ impl<'a> Tracer<'a> {
     }
 
     fn add_point(&mut self, point: &'a RecoveryPoint, is_first_of_cluster: bool) {
-        // Of several volumes for one member, nothing shows which it used.
-        let ambiguous = point.ambiguous_members();
-        let mut snapshots = point.started_snapshots();
-        snapshots.retain(|member, _| !ambiguous.contains(member));
-        let snapshots: Vec<_> = snapshots.into_values().collect();
+        let snapshots = unambiguous_snapshots(point);
         let volumes: Vec<VolumeOrigin<'_>> = snapshots.iter().map(|it| (*it).into()).collect();
         if is_first_of_cluster {
             self.start_cluster(&volumes, point.started());

@@ -42,22 +42,23 @@ impl<'a> MemberList<'a> {
         if let [only] = volumes {
             return DuplicateChoice::Keep(only);
         }
-        let mut candidates = volumes.to_vec();
-        candidates.retain(|volume| undone_at(volume).is_none());
-        if let [put_back] = candidates[..] {
-            return find_divergence(put_back, volumes, points)
-                .unwrap_or(DuplicateChoice::Keep(put_back));
-        }
         // The last backup rules out the volumes that the member had left by then, and blank ones.
         let last = last_sole_backup(member, self.own_points(points));
         let is_backed_up = |volume: &Volume| last.is_some_and(|last| last.volume.id == volume.id);
+        if let Some(put_back) = find_put_back(volumes, last) {
+            return find_divergence(put_back, volumes, points)
+                .unwrap_or(DuplicateChoice::Keep(put_back));
+        }
+        let mut candidates = volumes.to_vec();
         if let Some(last) = last {
             let backed_up = volumes.iter().find(|volume| is_backed_up(volume));
-            let has_returned = |old: &&Volume| {
-                backed_up.is_some_and(|restored| may_be_put_back(old, restored, last, points))
-            };
-            if candidates.iter().any(has_returned) {
-                return DuplicateChoice::Unknown;
+            if let Some(restored) = backed_up
+                && volumes
+                    .iter()
+                    .any(|old| may_be_put_back(old, restored, last, points))
+            {
+                let divergence = find_divergence(restored, volumes, points);
+                return divergence.unwrap_or(DuplicateChoice::Unknown);
             }
             candidates.retain(|volume| {
                 let has_come_with_data =
@@ -103,6 +104,16 @@ fn last_sole_backup<'p>(
         .filter(|point| branch.continuity(point.slot).is_wanted())
         .filter(|point| !point.ambiguous_members().contains(member))
         .find_map(|point| point.started_snapshots().get(member).copied())
+}
+
+/// Returns the older of two volumes, if the newer one's tags show an undo since the `last` backup.
+fn find_put_back<'a>(volumes: &[&'a Volume], last: Option<&ManagedSnapshot>) -> Option<&'a Volume> {
+    let mut pair: [&Volume; 2] = volumes.try_into().ok()?;
+    pair.sort_by_key(|volume| volume.created);
+    let [older, newer] = pair;
+    let undone = undone_at(newer)?;
+    let is_since_backup = last.is_none_or(|last| Slot::at(last.started) <= undone);
+    (is_since_backup && !older.is_retired()).then_some(older)
 }
 
 /// Returns whether an undo may have put `old` back since the `last` backup, which is of `restored`.

@@ -125,6 +125,10 @@ fn find_replacement(
 /// Asks which data the operator wants for etcd clusters that were replaced in the same interval.
 fn question(group: &[ReplacedData<'_>], proposer: &Proposer<'_>) -> Option<Refusal> {
     let cluster = &group.first()?.points.etcd_cluster.cluster;
+    let has_survivor = |data: &ReplacedData<'_>| {
+        let members = proposer.observed.assess_members(data.points.name());
+        !members.survivors().is_empty()
+    };
     let mut options = Vec::new();
     for (index, answer) in answers(group)?.into_iter().enumerate() {
         let is_current = index == 0;
@@ -139,7 +143,7 @@ fn question(group: &[ReplacedData<'_>], proposer: &Proposer<'_>) -> Option<Refus
             kms_key: proposer.request.kms_key.clone(),
             ..commands::recover(cluster)
         };
-        let accepted = group.iter().filter(|_| is_current);
+        let accepted = group.iter().filter(|it| is_current && has_survivor(it));
         options.push(DataOption {
             answer,
             restore: (!names.is_empty()).then(|| roll_back.into()),

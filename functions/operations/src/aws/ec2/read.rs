@@ -548,7 +548,6 @@ fn snapshot_filters(scope: &Scope, point_filter: Filter) -> Vec<Filter> {
     filters
 }
 
-/// Returns whether the tag assigns a volume to a member, or will once its restore finishes.
 /// Removes and returns the retired volumes, unless a restore is unfinished.
 pub(super) fn take_retired(volumes: &mut Vec<Volume>) -> Vec<Volume> {
     let is_current = |volume: &Volume| volume.tags.keys().any(|key| is_member_key(key));
@@ -561,6 +560,7 @@ pub(super) fn take_retired(volumes: &mut Vec<Volume>) -> Vec<Volume> {
     volumes.extract_if(.., |it| !is_current(it)).collect()
 }
 
+/// Returns whether the tag assigns a volume to a member, or will once its restore finishes.
 fn is_member_key(key: &str) -> bool {
     key.starts_with(tags::ETCD_PREFIX) || key == tags::LINEAGE
 }

@@ -103,6 +103,13 @@ fn about_versions(
         ". The oldest version comes first"
     ]];
     sentences.extend(answers.into_iter().map(|(_, answer)| answer));
+    if !proposal.deleted_during_run.is_empty() {
+        sentences.push(text![
+            "Afterward, run your own command again for the objects that were deleted while the \
+             recovery point was being created: ",
+            list_objects(&proposal.deleted_during_run)
+        ]);
+    }
     Text::join(sentences, ". ")
 }
 
@@ -118,9 +125,11 @@ fn other_answer(
     };
     let mut answer = version_answer(other.moment, &other.volumes, flags);
     if other.skips_deletions {
-        answer.push(
-            ". That skips objects that were deleted earlier, so repeat your own command afterward",
-        );
+        answer.push(text![
+            ". That skips objects that were deleted earlier, so repeat your own command afterward, \
+             without ",
+            flag::OVERWRITE
+        ]);
     }
     answer
 }

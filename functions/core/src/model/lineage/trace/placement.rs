@@ -40,7 +40,7 @@ impl<'a> Tracer<'a> {
     }
 
     /// Returns the line of most of the known volumes. The current line wins a tie.
-    fn most_common_line(&self, volumes: &[VolumeOrigin<'_>]) -> Option<LineId> {
+    pub(super) fn most_common_line(&self, volumes: &[VolumeOrigin<'_>]) -> Option<LineId> {
         let mut votes: BTreeMap<LineId, usize> = BTreeMap::new();
         for line in volumes.iter().filter_map(|it| self.volumes.get(it.id)) {
             *votes.entry(*line).or_default() += 1;

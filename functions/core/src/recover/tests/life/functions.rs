@@ -25,7 +25,7 @@ use crate::recover::{AwsCall, CreateSnapshotParams};
 use crate::restore::{
     self, ApplyProgress, EventPart, Refusal, RestorePlan, RestoreRequest, UndoOutcome, UndoRequest,
 };
-use crate::status::{Assessment, assess};
+use crate::status::{Assessment, EtcdClusterStatus, assess, list_statuses};
 use crate::verify::{
     self, InspectionOutcome, KnownPoints, SnapshotInspection, VerifyPlan, VerifyPolicy,
     VerifySchedule,
@@ -90,6 +90,15 @@ impl ClusterLifecycle {
             snapshots: self.sim.aws.snapshots.iter().collect(),
             ..Ec2Listing::default()
         }
+    }
+
+    /// Returns the statuses of a list request that cannot read the groups.
+    pub(super) fn list_statuses(&self, scope: &Scope) -> Vec<EtcdClusterStatus> {
+        let listing = Ec2Listing {
+            groups_error: Some("denied".to_owned()),
+            ..self.listing()
+        };
+        list_statuses(&listing, scope, self.period, self.sim.now)
     }
 
     pub(super) fn status(&self) -> Status {

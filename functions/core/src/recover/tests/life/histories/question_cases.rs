@@ -62,6 +62,7 @@ impl History {
         {
             recovered.push(self.accepted_data());
         }
+        recovered.sort();
         assert_eq!(recovered, expected);
     }
 
@@ -109,7 +110,6 @@ impl History {
             data.retain(|write| *write <= last_saved);
             restored.push((answer.at.unwrap(), data));
         }
-        restored.sort();
         restored
     }
 }

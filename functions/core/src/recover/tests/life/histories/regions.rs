@@ -97,9 +97,6 @@ impl History {
         if let Some(answer) = conversation.earliest_answer() {
             conversation = self.life.converse(answer.into());
         }
-        if std::env::var("DBG").is_ok() {
-            eprintln!("{}", conversation.transcript.join("\n"));
-        }
         let apply = conversation.plan?.apply?;
         let undo = self.life.invoke_restore(&apply).unwrap().result?.undo;
         self.pass_seconds(60);

@@ -18,7 +18,6 @@ use crate::recover::tests::life::etcds::WriteId;
 use crate::recover::tests::life::functions::ALL_CLUSTERS;
 use crate::recover::tests::life::invariants::LifecycleResult;
 use crate::recover::tests::life::{ClusterLifecycle, last_write};
-use crate::status::list_statuses;
 
 /// The operator's choices for one etcd cluster, and what they have read since.
 pub(super) struct Expectations {
@@ -211,7 +210,7 @@ fn check_only_lost_etcd_clusters_join(life: &ClusterLifecycle, reply: &Reply) ->
 
 /// Checks that the plan advises against a restore exactly if `status` does, on the same evidence.
 fn check_agrees_with_status(life: &ClusterLifecycle, reply: &Reply, etcd: &str) -> LifecycleResult {
-    let statuses = list_statuses(&life.listing(), &ALL_CLUSTERS, life.period, life.sim.now);
+    let statuses = life.list_statuses(&ALL_CLUSTERS);
     let status = statuses
         .iter()
         .find(|status| status.etcd_cluster == etcd)

@@ -11,8 +11,8 @@ use crate::recover::tests::life::ClusterLifecycle;
 use crate::recover::tests::life::functions::settings;
 use crate::recover::tests::operator;
 use crate::restore::{self, JointOperation, Refusal};
+use crate::summary;
 use crate::verify::{self, VerifyPolicy, VerifyRequest};
-use crate::{status, summary};
 
 pub(in crate::recover::tests::life) struct Reply {
     pub summary: Summary,
@@ -74,7 +74,7 @@ impl ClusterLifecycle {
             limit: request.limit,
             max_skew: settings().max_skew,
         };
-        let etcd_clusters = status::list_statuses(&listing, scope, self.period, now);
+        let etcd_clusters = self.list_statuses(scope);
         let suggestion = restore::suggest_restore(
             &listing,
             &etcd_clusters,
