@@ -91,7 +91,7 @@ explained! {
     /// zone would go unnoticed.
     StatusChecksUnknown = "StatusChecksUnknown" =>
         "Allow `ec2:DescribeVolumeStatus` and `ec2:DescribeInstanceStatus`",
-    /// A member's volume is detached, and its Auto Scaling group is missing or unreadable. The node
+    /// A member's volume is detached, and the Auto Scaling groups cannot be read. The node
     /// may be stopped or being replaced.
     GroupsUnknown = "GroupsUnknown" =>
         "Check that the nodes are running. Allow `autoscaling:DescribeAutoScalingGroups`",

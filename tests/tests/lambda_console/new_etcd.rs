@@ -67,8 +67,11 @@ async fn rollback_of_a_running_new_etcd_takes_a_question() {
         for warning in site.status().await["warnings"].as_array().unwrap() {
             assert_eq!(events_with(&warning["message"], "recovery_point"), [""; 0]);
         }
-        site.follow(answers(&asked)[answer].clone()).await;
+        let responses = site.follow(answers(&asked)[answer].clone()).await;
         assert_eq!(site.restored_point("main").await, Some(hours_ago(age)));
+        // The point before the chosen one is of the same etcd.
+        let before = format_utc(hours_ago(10 * DAY).parse().unwrap());
+        assert!(age != DAY || summary(&responses[0]).contains(&before));
     }
 }
 

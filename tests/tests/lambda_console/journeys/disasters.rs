@@ -200,14 +200,6 @@ async fn interrupted_deletion_is_reported_and_its_volumes_are_kept() {
     let page = dashboard.open(CLUSTER, "main").await;
     journey.show("open the page of main", page).await;
 
-    let zone = &journey.plane.kops.get("main", "a").zone;
-    let stopped = json!({"zones": [zone], "min": 0, "max": 0, "desired": 0});
-    let roles = ["k8s.io/role/master"];
-    journey
-        .plane
-        .add_group("master-a.masters", &roles, stopped)
-        .await;
-    journey.note("kops creates the groups.");
     let mut event: Value = serde_json::from_str(&blocks(DELETION, "json").remove(0)).unwrap();
     event["at"] = json!(clock::now().strftime("%F %R").to_string());
     let asked = journey.send("plan", &event).await;

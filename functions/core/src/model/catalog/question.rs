@@ -52,7 +52,7 @@ impl DataQuestion<'_> {
             question.push(text![
                 ". ",
                 field!(backup.accept_data),
-                " keeps the etcd in use, and a restore gives the other data"
+                " keeps a new etcd that is still on the volumes, and a restore gives any other data"
             ]);
         }
 

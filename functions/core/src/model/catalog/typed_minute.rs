@@ -4,6 +4,7 @@ use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
 use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
+use crate::model::ec2::slot::Slot;
 use crate::model::point::by_time::{LateStart, LaterInMinute, PointTiming};
 use crate::model::time_input::TypedMinute;
 
@@ -43,7 +44,13 @@ pub(crate) fn late_start<'a>(
     let mut entries = Vec::new();
     for catalog in catalogs {
         let before = catalog.recommend_among(|entry| entry.time < at, &up_to_time);
-        entries.extend(before.map(|best| best.entry));
+        entries.extend(before.as_ref().map(|best| best.entry));
+        // If `at` is in a new etcd, the point before is that etcd's.
+        let answers = before
+            .iter()
+            .flat_map(|best| &best.rival)
+            .flat_map(|it| &it.answers);
+        entries.extend(answers.filter_map(|answer| catalog.point(Slot::at(answer.time))));
         entries.extend(catalog.entries.iter().filter(|entry| entry.time == at));
     }
     LateStart::find(at, entries.into_iter().filter_map(timing))

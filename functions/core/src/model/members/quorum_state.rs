@@ -5,11 +5,13 @@ use etcd_backup_contract::status::{FindingKind, Need, TroubleKind};
 
 use super::assessment::{MemberCondition, MembershipHealth};
 use super::evidence::{PartialMembershipChange, WriteStall};
+use super::fault::HealthSignals;
 use super::lost::MemberLoss;
 use super::replacement::nodes_with_retired_volumes;
 use crate::model::ec2::volume::Volume;
 use crate::model::raft::quorum;
 use crate::model::raft::startup::VoterShortfall;
+use crate::model::trial::is_trial_cluster;
 
 /// Whether etcd has quorum and, if not, why.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,6 +42,16 @@ impl MembershipHealth<'_> {
     /// Returns whether the members whose volumes match the predicate form a quorum.
     pub(crate) fn has_quorum_on(&self, predicate: impl Fn(&Volume) -> bool) -> bool {
         self.filter_by_volume(predicate).len() >= quorum(self.states.len())
+    }
+
+    /// Returns whether too few volumes are attached for a quorum, and one of the others has no group.
+    /// A `try` cluster never has groups.
+    pub(crate) fn lacks_control_plane(&self, signals: HealthSignals<'_>) -> bool {
+        let cluster = &self.etcd_cluster.cluster;
+        let mut volumes = self.member_list.volumes.iter();
+        volumes.any(|(_, volume)| signals.lacks_group_and_node(cluster, volume))
+            && !self.has_quorum_without(self.detached().len())
+            && !is_trial_cluster(cluster.as_str())
     }
 
     /// Returns the number of etcd's voting members. During a membership change, this differs from

@@ -196,7 +196,7 @@ pub(super) fn ask_about_stopped_nodes(situation: &Situation<'_>) -> Option<Offer
     let is_stopped = matches!(diagnosis.need, Some(Need::Start | Need::Attach))
         && diagnosis.health.only_lacks_nodes()
         && diagnosis.wait.is_none();
-    if request.replace || !names_time || !is_stopped {
+    if request.replace || !names_time || !(is_stopped || is_half_deleted(situation)) {
         return None;
     }
     let (id, event) = (
@@ -214,6 +214,18 @@ pub(super) fn ask_about_stopped_nodes(situation: &Situation<'_>) -> Option<Offer
     Some(Offer {
         loss: Some(loss),
         ..Offer::new(id, event)
+    })
+}
+
+/// Returns whether the request names the time of a deletion that has spared the volumes.
+pub(super) fn is_half_deleted(situation: &Situation<'_>) -> bool {
+    situation.diagnosis.as_ref().is_some_and(|diagnosis| {
+        let health = diagnosis.health;
+        situation.wanted.limit.is_some()
+            && diagnosis.need.is_none()
+            && !situation.needs_restore()
+            && !situation.is_failover()
+            && health.lacks_control_plane(health.signals)
     })
 }
 

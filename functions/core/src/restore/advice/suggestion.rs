@@ -11,7 +11,7 @@ use etcd_backup_contract::{field, humanize, text};
 
 use super::advise::Suggestion;
 use super::diagnosis::untagged_volumes;
-use super::loss::{ask_about_stopped_nodes, ask_before_widening};
+use super::loss::{ask_about_stopped_nodes, ask_before_widening, is_half_deleted};
 use super::offer::{self, Offer};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
@@ -53,6 +53,11 @@ pub(super) fn suggest(
     if let Some(advice) = instead_of_restore(situation, others) {
         let question = ask_about_stopped_nodes(situation).filter(|_| !others.has_lost());
         return Some(question.map_or(Suggestion::NoRestore(advice), Suggestion::from));
+    }
+    if is_half_deleted(situation)
+        && let Some(question) = ask_about_stopped_nodes(situation)
+    {
+        return Some(question.into());
     }
     if let Some(suggestion) = use_copies(situation) {
         return Some(suggestion);

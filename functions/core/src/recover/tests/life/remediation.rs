@@ -8,7 +8,7 @@ use etcd_backup_contract::links;
 use etcd_backup_contract::status::{EtcdClusterStatus, FindingKind, Need, Status};
 use etcd_backup_contract::summary::single_suggested_recovery;
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::{Warning, WarningType};
+use etcd_backup_contract::warning::Warning;
 
 use super::ClusterLifecycle;
 use super::interpreter::is_command;
@@ -79,25 +79,15 @@ impl ClusterLifecycle {
     pub(super) fn follow_status(&mut self) -> LifecycleResult {
         for _ in 0..MAX_ROUNDS {
             self.check_front_ends_agree()?;
-            let Status {
-                etcd_clusters,
-                warnings,
-                ..
-            } = self.status();
-            // The CLI shows this warning even without `--verbose`.
-            let shown = warnings
-                .iter()
-                .find(|warning| warning.kind == WarningType::GroupsUnknown);
+            let Status { etcd_clusters, .. } = self.status();
             let first = &etcd_clusters[0];
-            if first.need.requires_action()
+            if first.finding == Some(FindingKind::NoControlPlane) {
+                // With an intact state store, the manual's section comes down to this.
+                self.update_cluster();
+            } else if first.need.requires_action()
                 || (first.need == Need::Deleted && !first.deletion_accepted)
             {
                 self.follow_steps(first)?;
-            } else if let Some(warning) = shown {
-                warning
-                    .message
-                    .parts()
-                    .try_for_each(|command| self.follow(command))?;
             } else {
                 self.log("status reports nothing to do");
                 return Ok(());

@@ -101,14 +101,12 @@ fn slow_undo_restores_tags_of_leftover_volumes() {
 }
 
 #[test]
-fn slow_deleted_groups_warn_then_escalate_when_logs_stall() {
+fn slow_deleted_groups_are_reported_before_and_after_logs_stall() {
     let mut lifecycle = ClusterLifecycle::with_members(3, ONLY_MAIN);
     lifecycle.fail_members(MemberFault::GroupDeleted, &["a", "b", "c"]);
-    assert_eq!(lifecycle.most_urgent().need, Need::Nothing);
-    assert_eq!(
-        lifecycle.status().warnings[0].kind,
-        WarningType::GroupsUnknown
-    );
+    let finding = lifecycle.most_urgent().finding;
+    assert_eq!(finding, Some(FindingKind::NoControlPlane));
+    lifecycle.clone().assert_recovers();
     lifecycle.advance_hours(6);
     assert_eq!(lifecycle.most_urgent().need, Need::Start);
     lifecycle.assert_recovers();
