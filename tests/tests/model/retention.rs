@@ -164,7 +164,8 @@ pub(super) fn retention_decisions(
             let is_last = |is_good: fn(&BackupModelSnapshot) -> bool| {
                 is_good(own) && !later().any(|it| it.volume == own.volume && is_good(it))
             };
-            is_last(|it| it.state == "completed" && it.verdict != RetentionVerdict::Corrupt)
+            is_last(|it| it.state == "completed")
+                || is_last(|it| it.state == "completed" && it.verdict != RetentionVerdict::Corrupt)
                 || is_last(|it| it.verdict == RetentionVerdict::Ok)
         })
     };
@@ -189,7 +190,7 @@ pub(super) fn retention_decisions(
             "its point is partial and less than a day older than the latest complete one",
         ),
         None if has_last_snapshot(slot, point) => {
-            ExpectedRetention::Keep("its point is partial and has a volume's last good snapshot")
+            ExpectedRetention::Keep("its point is partial and has a volume's last snapshot")
         }
         None => ExpectedRetention::Delete,
     };

@@ -26,7 +26,8 @@ pub(crate) fn is_survivor_point(point: &RecoveryPoint) -> bool {
 }
 
 /// Returns the partial points of the last 30 days that have a volume's last snapshot with intact
-/// data, or the last one that may have.
+/// data, or the last one that may have. A volume's very last snapshot counts whatever its verdict,
+/// because a verdict must never cause a deletion.
 pub(crate) fn last_points_of_survivors(
     newest_first: &[RecoveryPoint],
     newest_usable: Option<Slot>,
@@ -34,13 +35,19 @@ pub(crate) fn last_points_of_survivors(
     let is_recent = |point: &&RecoveryPoint| {
         newest_usable.is_none_or(|newest| newest.since(point.slot) < REPLACEMENT_RETENTION)
     };
-    let (mut seen, mut seen_intact) = (BTreeSet::new(), BTreeSet::new());
+    let mut seen = BTreeSet::new();
+    let mut seen_uncorrupted = BTreeSet::new();
+    let mut seen_intact = BTreeSet::new();
     let mut slots = Vec::new();
     for point in newest_first.iter().take_while(is_recent) {
         let mut has_last_snapshot = false;
         for snapshot in &point.snapshots {
-            if snapshot.state == SnapshotState::Completed && !snapshot.is_corrupt() {
-                has_last_snapshot |= seen.insert(&snapshot.volume.id);
+            if snapshot.state != SnapshotState::Completed {
+                continue;
+            }
+            has_last_snapshot |= seen.insert(&snapshot.volume.id);
+            if !snapshot.is_corrupt() {
+                has_last_snapshot |= seen_uncorrupted.insert(&snapshot.volume.id);
             }
             if snapshot.verdict() == Some(Verdict::Ok) {
                 has_last_snapshot |= seen_intact.insert(&snapshot.volume.id);

@@ -44,8 +44,7 @@ fn restore_time(part: &Part) -> Option<Timestamp> {
 }
 
 impl ClusterLifecycle {
-    /// Runs all commands except recoveries and restores, and returns the last of those, which is
-    /// the recommended one.
+    /// Runs all commands except recoveries and restores, and returns the one of those to follow.
     pub(super) fn execute_steps(
         &mut self,
         default_etcd: &str,
@@ -54,7 +53,8 @@ impl ClusterLifecycle {
         let mut etcd = self.etcdctl_target(advice).unwrap_or(default_etcd);
         let spans = advice.spans();
         let steps: Vec<&[Span<'_>]> = spans.split(Span::ends_step).collect();
-        let mut restore_command = None;
+        let mut restore_commands = Vec::new();
+        let mut accepts_data = false;
         let mut skip_to_last = false;
         for (index, step) in steps.iter().enumerate() {
             if skip_to_last && index + 1 < steps.len() {
@@ -78,10 +78,9 @@ impl ClusterLifecycle {
                             advice,
                             &steps[index..].concat(),
                         );
-                        if applies && precondition == Precondition::DataReplacedOnPurpose {
-                            // Accepting the data is the alternative to the answers before it.
-                            restore_command = None;
-                        }
+                        // Accepting the data is the alternative to any restore.
+                        accepts_data |=
+                            applies && precondition == Precondition::DataReplacedOnPurpose;
                         stops_here = applies && precondition == Precondition::MainWouldLoseQuorum;
                         self.log(format!("  {precondition:?}: {applies}"));
                         checks_ids = precondition == Precondition::OldIdIsListed;
@@ -108,7 +107,7 @@ impl ClusterLifecycle {
                                 return self.replace_member(etcd, member);
                             }
                         }
-                        _ if is_restore_command(part) => restore_command = Some(part.clone()),
+                        _ if is_restore_command(part) => restore_commands.push(part.clone()),
                         _ => self.follow(part)?,
                     },
                     _ => {}
@@ -118,7 +117,27 @@ impl ClusterLifecycle {
                 break;
             }
         }
-        Ok(restore_command)
+        if accepts_data {
+            return Ok(None);
+        }
+        Ok(self.choose_restore(restore_commands))
+    }
+
+    /// Among commands that each name a time, chooses the earliest data, unless that was replaced on
+    /// purpose. Otherwise the last command is the recommended one.
+    fn choose_restore(&self, mut commands: Vec<Part>) -> Option<Part> {
+        if commands.iter().any(|it| restore_time(it).is_none()) {
+            return commands.pop();
+        }
+        commands.sort_by_key(restore_time);
+        if let Some(Part::Do(Remedy::Recover(earliest))) = commands.first()
+            && let Some(names) = &earliest.etcd_cluster
+            && let Some(restored) = names.split(',').find_map(|name| self.restored.get(name))
+            && earliest.at <= Some(*restored)
+        {
+            return commands.pop();
+        }
+        commands.into_iter().next()
     }
 
     /// Returns the first etcd cluster that the advice sets up `etcdctl` for.
@@ -183,7 +202,7 @@ impl ClusterLifecycle {
     /// Returns whether the operator replaced the data intentionally.
     fn was_replacement_intended(&self, advice: &Text) -> bool {
         let etcd = advice.parts().find_map(accepted_etcd_cluster).unwrap();
-        match advice.parts().filter_map(restore_time).last() {
+        match advice.parts().filter_map(restore_time).min() {
             Some(before) => self.restored.get(etcd).is_some_and(|at| before <= *at),
             None => self.has_expected_data(etcd),
         }

@@ -327,6 +327,12 @@ impl ClusterLifecycle {
         }
         self.record_warnings(&plan.warnings);
         self.apply(&plan);
+        // The steps after a restore include `kops update`, which recreates deleted groups.
+        for member in self.sim.members.clone() {
+            if !self.has_group(member) {
+                self.sim.add_group(member);
+            }
+        }
         for group in &mut self.sim.aws.groups {
             group.size = GroupSize { min: 1, desired: 1 };
         }

@@ -1,6 +1,7 @@
 //! Cases covering membership and member health.
 
 use etcd_backup_contract::restore;
+use etcd_backup_contract::status::FindingKind;
 
 use super::*;
 use crate::model::ec2::ids::InstanceId;

@@ -209,6 +209,7 @@ impl ClusterLifecycle {
         }
         let rollback = Event {
             replace: Some(true),
+            source_region: plan_events(question).pop().and_then(|it| it.source_region),
             ..main_etcd_cluster().event(Mode::Plan)
         };
         Some(Box::new(accepted.converse(rollback.into())))
