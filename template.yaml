@@ -11,7 +11,7 @@ Metadata:
   AWS::CloudFormation::Interface:
     ParameterGroups:
       - Label: {default: "What is backed up, and when"}
-        Parameters: [Clusters, Slot, Schedule]
+        Parameters: [Clusters, ExcludeClusters, ParkedClusters, Slot, Schedule]
       - Label: {default: Which snapshots are kept}
         Parameters: [Retention, Prune, MaxPrune, MaxSkew, RecycleBinDays]
       - Label: {default: Reading snapshot contents}
@@ -32,6 +32,8 @@ Metadata:
         Parameters: [Architecture, MemoryLimit, Concurrency, SnapshotRate, ReserveConcurrency, LogRetentionDays, NamePrefix]
     ParameterLabels:
       Clusters: {default: kops clusters}
+      ExcludeClusters: {default: Clusters to leave out}
+      ParkedClusters: {default: Clusters that may be stopped}
       Slot: {default: Time between backups}
       Schedule: {default: Back up on a schedule}
       Retention: {default: Retention policy}
@@ -79,10 +81,26 @@ Parameters:
     Default: "*"
     Description: >-
       The kops clusters to back up: full names separated by commas, or * for all in this region. Names also restrict the
-      functions' IAM roles, whose size limit allows about 25. If you leave a cluster out, the stack neither prunes nor
-      restores its snapshots.
+      functions' IAM roles, whose size limit allows about 25. The stack neither backs up nor restores a cluster that is not
+      listed, even a new one. To leave a cluster out, use ExcludeClusters.
     AllowedPattern: '^(\*|[a-z0-9]([a-z0-9.-]*[a-z0-9])?)$'
     ConstraintDescription: must be * or cluster names such as k8s.example.com, separated by commas
+  ExcludeClusters:
+    Type: CommaDelimitedList
+    Default: ""
+    Description: >-
+      The clusters that are not backed up, pruned, copied or monitored: names separated by commas, in which * stands for
+      any characters, as in ci-*. An event that names such a cluster still works.
+    AllowedPattern: '^$|^(\*[.*-]*)?[a-z0-9]([a-z0-9.*-]*[a-z0-9*])?$'
+    ConstraintDescription: must be cluster names or patterns such as ci-*, separated by commas, and not * alone
+  ParkedClusters:
+    Type: CommaDelimitedList
+    Default: ""
+    Description: >-
+      The clusters whose control plane may be stopped without an alarm: names separated by commas, in which * stands for
+      any characters, as in dev-*. They are still backed up.
+    AllowedPattern: '^$|^[a-z0-9*]([a-z0-9.*-]*[a-z0-9*])?$'
+    ConstraintDescription: must be cluster names or patterns such as dev-*, separated by commas
   Slot:
     Type: String
     Default: 1h
@@ -488,6 +506,8 @@ Globals:
         CONCURRENCY: !Ref Concurrency
         DOCS: !If [HasDocs, !Ref Docs, !FindInMap [Release, Docs, Address]]
         EVENT_BUS: !Ref EventBus
+        EXCLUDE_CLUSTERS: !Join [",", !Ref ExcludeClusters]
+        PARKED_CLUSTERS: !Join [",", !Ref ParkedClusters]
 
 Resources:
   BackupFunction:
@@ -516,6 +536,7 @@ Resources:
           SNAPSHOT_TAGS: !Ref SnapshotTags
           COPY_LABELS: !Ref CopyLabels
           COPY_FROM_REGION: !Ref CopyFromRegion
+          VERIFY: !Ref Verify
       Events:
         Schedule:
           Type: Schedule
@@ -832,6 +853,7 @@ Resources:
           SNAPSHOT_TAGS: !Ref SnapshotTags
           COPY_LABELS: !Ref CopyLabels
           COPY_FROM_REGION: !Ref CopyFromRegion
+          VERIFY: !Ref Verify
           EVENT_BUS: ""
           RECOVER_FUNCTION: !If [IsRecoverEnabled, !Ref RecoverFunction, ""]
           STATE_MACHINE: !If [IsRecoverEnabled, !GetAtt Recovery.Outputs.StateMachineArn, ""]

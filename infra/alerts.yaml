@@ -380,6 +380,49 @@ Resources:
       AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
       OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
 
+  # These two wait for two runs, like MembersNotWorking, because its rolling updates count too.
+  TwoClustersUnhealthy:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: !Sub ${Prefix}-two-clusters-unhealthy
+      AlarmDescription: !Sub >-
+        At least two kops clusters have a problem with etcd or its backups, possibly a lost quorum. Dashboard:
+        ${Dashboard} Follow the steps under What can be restored. An alarm that is already firing for one cluster sends
+        no email for another, so this may be the only message about a new outage. The Last errors and warnings table also
+        names each cluster and its alarms, in a row that begins with Unhealthy clusters. See
+        ${Docs}docs/reference/monitoring.md#several-clusters
+      Namespace: EtcdVolumeBackup
+      MetricName: ClustersUnhealthy
+      Statistic: Maximum
+      Period: !Ref SlotSeconds
+      EvaluationPeriods: 2
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 2
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
+  ThreeClustersUnhealthy:
+    Type: AWS::CloudWatch::Alarm
+    Properties:
+      AlarmName: !Sub ${Prefix}-three-clusters-unhealthy
+      AlarmDescription: !Sub >-
+        At least three kops clusters have a problem with etcd or its backups, possibly a lost quorum. Dashboard:
+        ${Dashboard} Follow the steps under What can be restored. An alarm that is already firing for one cluster sends
+        no email for another, so this may be the only message about a new outage. The Last errors and warnings table also
+        names each cluster and its alarms, in a row that begins with Unhealthy clusters. See
+        ${Docs}docs/reference/monitoring.md#several-clusters
+      Namespace: EtcdVolumeBackup
+      MetricName: ClustersUnhealthy
+      Statistic: Maximum
+      Period: !Ref SlotSeconds
+      EvaluationPeriods: 2
+      ComparisonOperator: GreaterThanOrEqualToThreshold
+      Threshold: 3
+      TreatMissingData: notBreaching
+      AlarmActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+      OKActions: [!If [MakesTopic, !Ref Topic, !Ref AlarmTopicArn]]
+
   FailureQueueNotEmpty:
     Type: AWS::CloudWatch::Alarm
     Properties:

@@ -64,6 +64,8 @@ Resources:
                 ${QuorumAlarms} ${RecoverAlarm}
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-recovery-point-too-old",
                 ${VerifiedAlarm} ${CopyAlarms} ${StoreAlarms} ${StoreAgeAlarm}
+                "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-two-clusters-unhealthy",
+                "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-three-clusters-unhealthy",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-backup-failed",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-not-ready",
                 "arn:${AWS::Partition}:cloudwatch:${AWS::Region}:${AWS::AccountId}:alarm:${Prefix}-members-missing",
@@ -106,6 +108,7 @@ Resources:
                 ["EtcdVolumeBackup", "SnapshotsFailed", {"label": "snapshots failed", "color": "#d62728"}],
                 ["EtcdVolumeBackup", "NotReady", {"label": "failed readiness check", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "QuorumsLost", {"label": "etcd clusters that have lost quorum", "stat": "Maximum"}],
+                ["EtcdVolumeBackup", "ClustersUnhealthy", {"label": "clusters with a problem", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersMissing", {"label": "members without a usable volume", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersStalled", {"label": "stalled members (no WAL writes)", "stat": "Maximum"}],
                 ["EtcdVolumeBackup", "MembersNotWorking", {"label": "members that are stopped, full or cannot start", "stat": "Maximum"}],

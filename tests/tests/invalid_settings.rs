@@ -1,4 +1,4 @@
-//! Tests that an invalid pruning or tagging setting blocks neither backups nor restores.
+//! Tests that an invalid pruning or tagging setting, or cluster pattern, blocks neither backups nor restores.
 
 use scenarios::cli::LambdaApiStub;
 use scenarios::contract::has_warning;
@@ -24,6 +24,9 @@ async fn backup_creates_snapshots_skips_pruning_then_fails() {
         ("SNAPSHOT_TAGS", TAGS_WITH_RESERVED_KEY),
         ("SNAPSHOT_TAGS", &too_many_tags),
         ("COPY_LABELS", "no"),
+        ("EXCLUDE_CLUSTERS", "*"),
+        ("EXCLUDE_CLUSTERS", "k8s.example.co?"),
+        ("PARKED_CLUSTERS", "dev test"),
     ] {
         let account = LocalAws::account();
         let cluster = KopsCluster::builder(CLUSTER)

@@ -41,6 +41,7 @@ mod saving;
 mod schedule_gaps;
 mod screens;
 mod sequences;
+mod several_clusters;
 mod simulated_clock;
 mod stack;
 mod stale_backups;

@@ -13,7 +13,7 @@ from testing import specified
 
 COMMIT_0_8 = "d93f13154bb72d695ba4a6a3b05d8f07e32e1a37"
 COMMIT_0_11 = "5cd4911b61511d9f42bde4f81e15f54c84bfff7f"
-COMMIT_0_14 = "175428427ac8379fd77c3506af5e0da5583b300f"
+COMMIT_0_15 = "c6d6bc80d0cbb22f65f3c306b4f8cc2fbda23de0"
 SOURCE_REGION = "eu-west-1"
 # Verify is omitted, because a stack must also keep a default that has changed since it was deployed.
 OVERRIDES = {
@@ -62,8 +62,8 @@ class Upgrade(RealEtcdTestCase):
         self.assert_all_members_have("before-update", 10)
         self.assert_all_members_have("after-update", 0)
 
-    def test_update_from_0_14_adds_no_alarm_and_restores_an_old_point(self) -> None:
-        self.deploy_earlier(COMMIT_0_14)
+    def test_update_from_0_15_adds_two_alarms_and_restores_an_old_point(self) -> None:
+        self.deploy_earlier(COMMIT_0_15)
         self.launch_cluster()
         self.cluster.write("before-update", 10)
         self.assert_all_members_have("before-update", 10)
@@ -74,7 +74,8 @@ class Upgrade(RealEtcdTestCase):
         self.update_and_assert_settings_kept()
         self.assertEqual(self.stack.parameters()["CopyFromRegion"], "")
         self.assertNotIn("CopyFunctionName", self.stack.outputs())
-        self.assertEqual(self.alarms(), alarms)
+        self.assertEqual(self.alarms() - alarms, {f"{NAME}-{count}-clusters-unhealthy" for count in ("two", "three")})
+        self.assertEqual(self.stack.variables("backup")["EXCLUDE_CLUSTERS"], "")
 
         self.cluster.write("after-update", 5)
         self.assert_all_members_have("after-update", 5)

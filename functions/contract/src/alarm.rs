@@ -29,6 +29,11 @@ explained! {
         /// A snapshot is [untrusted](backup.md#trusted-snapshots), possibly because of
         /// [tampering](../security.md#if-your-cluster-is-compromised).
         SnapshotsDoubtful = "snapshots-doubtful" => "backup",
+        /// In two consecutive backups, [at least two clusters](monitoring.md#several-clusters) had a
+        /// problem.
+        TwoClustersUnhealthy = "two-clusters-unhealthy" => "backup",
+        /// The same for at least three clusters.
+        ThreeClustersUnhealthy = "three-clusters-unhealthy" => "backup",
         /// An event was undeliverable or failed all retries, and is in the failure queue.
         FailureQueueNotEmpty = "failure-queue-not-empty" => "backup",
         /// Two consecutive runs of `copy` [failed](copy.md#problems). Requires `CopyFromRegion`.

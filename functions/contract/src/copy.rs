@@ -13,7 +13,7 @@ event! {
     /// copy.
     pub struct Event {
         /// Copies and prunes only this kops cluster.
-        cluster: String = Described("all in `CLUSTERS`"),
+        cluster: String = Described("all that are not excluded"),
         /// Copies and prunes only this etcd cluster, such as `main`.
         etcd_cluster: String = Described("all"),
         /// Reports what would be copied and deleted. Changes nothing, and sends no metrics.

@@ -55,6 +55,7 @@ impl Diagnosis {
                 FindingKind::MissingVoters => ["Voters missing", IS, "missing voters"],
                 FindingKind::NoProgress => ["No writes", HAS, "stopped writing"],
                 FindingKind::NoControlPlane => ["No control plane", HAS, "no control plane"],
+                FindingKind::Parked => ["Parked", IS, "parked and backed up"],
                 FindingKind::UnreadVolumes => {
                     ["Volumes unverified", HAS, "new volumes that may be blank"]
                 }

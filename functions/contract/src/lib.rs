@@ -31,6 +31,7 @@ pub mod export;
 pub mod fields;
 pub mod findings;
 pub mod humanize;
+pub mod left_out;
 pub mod links;
 pub mod metric;
 pub mod nothing;

@@ -9,6 +9,8 @@ explained! {
     pub enum Metric {
         /// etcd clusters that have lost quorum because of missing, failed or damaged volumes.
         QuorumsLost = "QuorumsLost" => "console",
+        /// kops clusters that count toward one of [seven alarms](monitoring.md#several-clusters).
+        ClustersUnhealthy = "ClustersUnhealthy" => "backup",
         /// Members without a volume that can be snapshotted.
         MembersMissing = "MembersMissing" => "backup",
         /// Members whose WAL did not grow between the last two points that `verify` read, while
@@ -44,7 +46,8 @@ explained! {
         CopiesMissing = "CopiesMissing" => "copy",
         /// Snapshots checked, regardless of the result.
         SnapshotsVerified = "SnapshotsVerified" => "verify",
-        /// Snapshots found `corrupt`.
+        /// Snapshots found `corrupt`, except for the first one of a new member whose volume is
+        /// still blank.
         SnapshotsCorrupt = "SnapshotsCorrupt" => "verify",
         /// Snapshots found `unsupported`.
         SnapshotsUnsupported = "SnapshotsUnsupported" => "verify",
@@ -62,7 +65,8 @@ explained! {
         RestoresInterrupted = "RestoresInterrupted" => "restore",
         /// Databases exported to S3.
         BackupsExported = "BackupsExported" => "export",
-        /// Age in seconds of etcd-manager's latest backup (the maximum across etcd clusters).
+        /// Age in seconds of etcd-manager's latest backup (the maximum across etcd clusters that are
+        /// not parked).
         StoreBackupAge = "StoreBackupAge" => "export",
         /// Checked backups that no etcd-manager version could restore.
         StoreBackupsUnsound = "StoreBackupsUnsound" => "export",

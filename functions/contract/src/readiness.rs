@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::advice::Text;
 use crate::error::RefusalKind;
 use crate::humanize::count;
+use crate::left_out::LeftOutCluster;
 use crate::warning::{Warning, WarningType};
 
 event! {
@@ -51,6 +52,9 @@ pub struct Report {
     pub checked: Vec<Checked>,
     /// The etcd clusters that need no check at present.
     pub skipped: Vec<Skipped>,
+    /// The clusters that have etcd volumes, but get no scheduled backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutCluster>,
     /// Conditions that this check cannot verify.
     pub unchecked: Vec<Unchecked>,
     /// Issues that would not block a restore, but are worth fixing first.
@@ -176,6 +180,7 @@ impl Report {
         self.missed.extend(other.missed);
         self.checked.extend(other.checked);
         self.skipped.extend(other.skipped);
+        self.left_out.extend(other.left_out);
     }
 }
 

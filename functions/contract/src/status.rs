@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::advice::Steps;
 use crate::copy::CopyStatus;
+use crate::left_out::LeftOutCluster;
 use crate::warning::Warning;
 
 /// The status of all etcd clusters.
@@ -20,6 +21,9 @@ pub struct Status {
     /// The scheduled copies from other regions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
+    /// The clusters that have etcd volumes, but get no scheduled backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutCluster>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }
@@ -88,6 +92,8 @@ names! {
         /// Too few volumes are attached, and an Auto Scaling group is missing, as after an
         /// interrupted `kops delete cluster`.
         NoControlPlane = "no-control-plane",
+        /// The nodes are stopped, which `ParkedClusters` allows.
+        Parked = "parked",
     }
 }
 

@@ -1,10 +1,13 @@
 //! The human-readable summary that a function adds to its response for the Lambda console.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize, Serializer};
 
 use crate::advice::{Part, Remedy, Span, Text};
 use crate::diagnosis::{group_by_diagnosis, shared_headline};
 use crate::humanize::{agree, count, etcd_clusters, format_list, format_utc};
+use crate::left_out::{self, LeftOutCluster};
 use crate::nothing::NothingResult;
 use crate::recover::Recover;
 use crate::status::{EtcdClusterStatus, Need};
@@ -12,6 +15,9 @@ use crate::{restore, verify};
 
 /// The sentence that ends the summary of a response with warnings.
 pub const READ_WARNINGS: &str = "Read the `warnings`.";
+
+/// The number of clusters with a problem that a summary names, besides those without quorum.
+const MAX_NAMED_CLUSTERS: usize = 3;
 
 /// A response's summary and suggested events. The events are separate fields, because JSON would
 /// escape their quotes inside a string and they could not be pasted.
@@ -106,12 +112,16 @@ impl Summary {
             });
         }
         summary = summary.with_left_behind(all);
+        let mut named = BTreeSet::from([&most_urgent.cluster]);
         let mut needing_action = 0;
         for group in groups {
             let need = group[0].need;
             // The operator must not take replaced data for a part of another etcd cluster's outage.
             let is_hidden_wipe = need == Need::Compare && most_urgent.need != Need::Compare;
-            if matches!(need, Need::Restore | Need::Outage) || is_hidden_wipe {
+            let is_next_cluster = need.requires_action()
+                && named.len() < MAX_NAMED_CLUSTERS
+                && named.insert(&group[0].cluster);
+            if is_next_cluster || matches!(need, Need::Restore | Need::Outage) || is_hidden_wipe {
                 summary = summary.with_sentence(&shared_headline(&group));
             } else if need.requires_action() {
                 needing_action += group.len();
@@ -144,6 +154,15 @@ impl Summary {
             ));
         }
         self
+    }
+
+    /// Names the clusters that the stack does not back up.
+    #[must_use]
+    pub fn with_left_out(self, clusters: &[LeftOutCluster]) -> Self {
+        match left_out::sentence(clusters) {
+            Some(sentence) => self.with_sentence(&sentence),
+            None => self,
+        }
     }
 
     /// Appends `advice`. If it suggests exactly one recovery, that event goes in the `recover`

@@ -20,6 +20,22 @@ pub const CLUSTERS: EnvVariable = EnvVariable {
     about: "The kops clusters to work on: their names, separated by commas, or `*` for all",
 };
 
+/// The clusters that scheduled runs leave out.
+pub const EXCLUDE_CLUSTERS: EnvVariable = EnvVariable {
+    name: "EXCLUDE_CLUSTERS",
+    default: DefaultValue::Described("none"),
+    about: "The clusters to leave out unless you name one, separated by commas. `*` stands for any \
+            characters, as in `ci-*`",
+};
+
+/// The clusters that may be stopped.
+pub const PARKED_CLUSTERS: EnvVariable = EnvVariable {
+    name: "PARKED_CLUSTERS",
+    default: DefaultValue::Described("none"),
+    about: "The clusters whose nodes may be stopped, separated by commas. `*` stands for any \
+            characters, as in `dev-*`",
+};
+
 /// The retention policy.
 pub const RETENTION: EnvVariable = EnvVariable {
     name: "RETENTION",
@@ -245,6 +261,8 @@ pub const DASHBOARD: EnvVariable = EnvVariable {
 /// All variables, in the order that the CLI help lists them.
 pub const VARIABLES: &[EnvVariable] = &[
     CLUSTERS,
+    EXCLUDE_CLUSTERS,
+    PARKED_CLUSTERS,
     RETENTION,
     PRUNE,
     SLOT,

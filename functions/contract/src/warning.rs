@@ -61,7 +61,7 @@ explained! {
     CopyDiffers = "CopyDiffers" => "See [encryption](copy.md#encryption)",
     /// The source region has new recovery points less often than `CopyInterval`, or has none.
     SourceBehind = "SourceBehind" => "Check the backups there, or raise `CopyInterval`",
-    /// An invalid pruning or tagging parameter was [ignored](backup.md#invalid-settings).
+    /// An invalid pruning or tagging parameter, or cluster pattern, was [ignored](backup.md#invalid-settings).
     SettingIgnored = "SettingIgnored" => "Correct the parameter",
     /// `backup` is not deleting old recovery points, so storage costs grow.
     PruningPaused = "PruningPaused" => "Fix the reported cause",

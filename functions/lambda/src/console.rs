@@ -171,7 +171,7 @@ async fn render_view(
     let StatusService { config, ec2, .. } = &console.overview;
     let view = DashboardView::from_event(event, &config.shared.clusters)
         .map_err(OperationError::invalid)?;
-    let scope = view.scope();
+    let scope = view.scope(&config.shared.clusters);
     let tagged = async {
         let tagged = timeout_at(
             run.deadline.stop_waiting,

@@ -104,10 +104,9 @@ fn verified_request(
         let reason = format!("{cluster} is a trial cluster, which is not exported automatically");
         return Ok(ExportInvocation::Ignored(reason));
     }
-    if !settings.clusters.contains(&cluster) {
-        return Ok(ExportInvocation::Ignored(format!(
-            "{cluster} is not listed in CLUSTERS"
-        )));
+    if let Some(parameter) = settings.clusters.left_out_by(&cluster) {
+        let reason = format!("{cluster} is {}", parameter.reason());
+        return Ok(ExportInvocation::Ignored(reason));
     }
     let etcd_cluster = EtcdClusterId { cluster, name };
     Ok(ExportInvocation::Verified { etcd_cluster, slot })

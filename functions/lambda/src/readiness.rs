@@ -7,7 +7,7 @@ use etcd_backup_contract::readiness::{Event, Outcome, ProblemKind, Report, Respo
 use etcd_backup_contract::warning::WarningType;
 use etcd_backup_contract::{field, text};
 use etcd_backup_core::console::{self, ViewContext};
-use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::event_input::typed_field;
 use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::config::{AllowedModes, RestoreConfig};
@@ -61,14 +61,18 @@ pub(crate) async fn handle(
     };
     let mut result = Box::pin(check(function, &scope, invocation.run)).await;
     // Do not publish the result for an unknown cluster name, or a typo would keep the alarm active
-    // for a day.
-    let is_unknown_name = config.shared.clusters == ClusterSet::All
+    // for a day. Nor for an excluded cluster, which is not monitored.
+    let is_unknown_name = config.shared.clusters.names().is_none()
         && result
             .report
             .problems
             .iter()
             .any(|problem| problem.kind == ProblemKind::Warning(WarningType::NotFound));
-    if !is_unknown_name {
+    let names = scope.clusters.names().unwrap_or_default();
+    let is_excluded = names
+        .iter()
+        .any(|name| !config.shared.clusters.contains(name));
+    if !is_unknown_name && !is_excluded {
         publish(&mut result, invocation);
     }
     Ok(render(&result, viewer.as_ref()))

@@ -193,19 +193,20 @@ fn parameters_are_passed_to_functions() {
         "Clusters": "a.example.com,b.example.com", "Slot": "30m", "Retention": "keep-daily=3", "Prune": "off",
         "MaxPrune": "7", "MaxSkew": "1m", "Concurrency": "3", "SnapshotRate": "400/20", "EventBus": "ops",
         "SnapshotTags": "CostCenter=42,team=x", "VolumeTags": "CostCenter=43", "CopyLabels": "off", "Docs": DOCS_URL,
+        "ExcludeClusters": "ci-*,*.test", "ParkedClusters": "dev-*",
         "Verify": "daily", "Export": "daily", "StoreRegion": "eu-west-1", "StoreKmsKeyArn": STORE_KMS_KEY,
     }));
     let backup_env = json!({
         "CLUSTERS": "a.example.com,b.example.com", "SLOT": "30m", "RETENTION": "keep-daily=3", "PRUNE": "off",
         "MAX_PRUNE": "7", "MAX_SKEW": "1m", "CONCURRENCY": "3", "SNAPSHOT_RATE": "400/20", "EVENT_BUS": "ops",
         "SNAPSHOT_TAGS": "CostCenter=42,team=x", "COPY_LABELS": "off", "DOCS": DOCS_URL,
-        "COPY_FROM_REGION": "",
+        "COPY_FROM_REGION": "", "VERIFY": "daily", "EXCLUDE_CLUSTERS": "ci-*,*.test", "PARKED_CLUSTERS": "dev-*",
     });
     assert_eq!(json!(environment(&stack, "BackupFunction")), backup_env);
     let export_env = json!({
         "CLUSTERS": "a.example.com,b.example.com", "CONCURRENCY": "3", "DOCS": DOCS_URL, "EVENT_BUS": "",
         "EXPORT": "daily", "STORE": STORE, "STORE_KMS_KEY": STORE_KMS_KEY, "STORE_REGION": "eu-west-1",
-        "EXPORT_STORE": "", "EXPORT_STORE_KMS_KEY": "",
+        "EXPORT_STORE": "", "EXPORT_STORE_KMS_KEY": "", "EXCLUDE_CLUSTERS": "ci-*,*.test", "PARKED_CLUSTERS": "dev-*",
     });
     assert_eq!(json!(environment(&stack, "ExportFunction")), export_env);
     let restore_env = environment(&stack, "RestoreFunction");
@@ -236,6 +237,7 @@ fn copy_parameters_are_passed_to_functions() {
         "CLUSTERS": "*", "CONCURRENCY": "16", "DOCS": "", "EVENT_BUS": "", "COPY_FROM_REGION": SOURCE_REGION,
         "COPY_INTERVAL": "2h", "COPY_RETENTION": "keep-daily=3", "COPY_KMS_KEY": KMS_KEY, "PRUNE": "off",
         "MAX_PRUNE": "7", "SNAPSHOT_RATE": "400/20", "SNAPSHOT_TAGS": "team=x", "VERIFY": "daily",
+        "EXCLUDE_CLUSTERS": "", "PARKED_CLUSTERS": "",
     });
     assert_eq!(json!(environment(&stack, "CopyFunction")), expected);
     for function in ["BackupFunction", "ConsoleFunction"] {
@@ -250,7 +252,7 @@ type ParameterCase<'a> = (&'a str, &'a str, &'a [&'a str], &'a [&'a str]);
 
 /// Valid and invalid values for each parameter. For `Store`, the template also rejects some values
 /// that the code would accept, because the role needs each placeholder exactly once.
-const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
+const PARAMETER_CASES: [ParameterCase<'static>; 12] = [
     (
         "CopyFromRegion",
         "COPY_FROM_REGION",
@@ -268,6 +270,27 @@ const PARAMETER_CASES: [ParameterCase<'static>; 10] = [
         "CLUSTERS",
         &["*", "k8s.example.com", "k8s.local", "a"],
         &["", "k8s.*", "K8s", "a b", "-a", "a."],
+    ),
+    (
+        "ExcludeClusters",
+        "EXCLUDE_CLUSTERS",
+        &[
+            "",
+            "k8s.example.com",
+            "ci-*",
+            "*.ci.example.com",
+            "*-pr-*",
+            "a",
+        ],
+        &[
+            "*", "**", "*.*", "CI-*", "ci-?", "ci-[0-9]", "a b", "-a", "a.",
+        ],
+    ),
+    (
+        "ParkedClusters",
+        "PARKED_CLUSTERS",
+        &["", "*", "k8s.example.com", "dev-*", "*.dev.example.com"],
+        &["Dev-*", "dev-?", "a b", "-a", "a."],
     ),
     (
         "Retention",

@@ -5,7 +5,7 @@ event! {
     /// backup.
     pub struct Event {
         /// Backs up only this kops cluster.
-        cluster: String = Described("all in `CLUSTERS`"),
+        cluster: String = Described("all that are not excluded"),
         /// Backs up only this etcd cluster, such as `main`.
         etcd_cluster: String = Described("all"),
         /// Pins the new recovery point until you remove its `etcd-backup/keep` tag.

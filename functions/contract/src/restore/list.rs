@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::advice::Text;
 use crate::copy::CopyStatus;
+use crate::left_out::{ClusterParameter, LeftOutCluster};
 use crate::point::{PointState, SetReport, Verdict};
 use crate::status::{EtcdClusterStatus, Need};
 use crate::warning::Warning;
@@ -34,6 +35,9 @@ pub struct ListResult {
     /// The scheduled copies from other regions.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub copies: Vec<CopyStatus>,
+    /// The clusters that have etcd volumes, but get no scheduled backups.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutCluster>,
     /// How to start a manual restore of the most urgent etcd cluster, unless it needs a repair instead.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suggestion: Option<Text>,
@@ -153,6 +157,10 @@ impl ListResult {
             names.extend(statuses.map(|status| &status.cluster));
             names.extend(self.copies.iter().map(|copies| &copies.cluster));
         }
+        // The operator may mean an excluded cluster, so no other one is then the obvious choice.
+        let left_out = self.left_out.iter();
+        let excluded = left_out.filter(|it| it.parameter == ClusterParameter::ExcludeClusters);
+        names.extend(excluded.map(|it| &it.cluster));
         names.into_iter().cloned().collect()
     }
 }

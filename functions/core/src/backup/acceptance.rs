@@ -19,7 +19,7 @@ pub struct AcceptanceTarget {
 impl AcceptanceTarget {
     pub(super) fn scope(&self) -> Scope {
         Scope {
-            clusters: ClusterSet::Named([self.cluster.clone()].into()),
+            clusters: ClusterSet::ALL.only([self.cluster.clone()]),
             etcd_cluster: self.etcd_cluster.clone(),
         }
     }

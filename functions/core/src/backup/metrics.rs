@@ -12,6 +12,7 @@ use super::outcomes::{EtcdClusterOutcome, MemberBackupOutcome};
 use super::plan::{EtcdClusterBackupPlan, MemberBackupPlan, SnapshotAction};
 use crate::model::ec2::ids::{Cluster, EtcdClusterId};
 use crate::model::ec2::outcomes::zip_outcomes;
+use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::problem::MemberProblem;
 use crate::model::inventory::prune::DeletionOutcome;
@@ -44,6 +45,8 @@ pub struct EtcdClusterMetrics {
     pub age: Option<SignedDuration>,
     /// The age of the latest verified recovery point, or of the oldest volume if there is none.
     pub verified_age: Option<SignedDuration>,
+    /// Whether there is a complete recovery point for `verify` to read.
+    pub has_complete_point: bool,
     /// Skew of this run's point.
     pub skew_ms: Option<i64>,
 }
@@ -136,9 +139,22 @@ impl EtcdClusterMetrics {
             not_working: plan.not_working,
             age: age(newest),
             verified_age: age(plan.newest_verified),
+            has_complete_point: plan.newest_complete.is_some(),
             skew_ms: point.skew_ms,
         }
     }
+}
+
+/// Returns the parked clusters that have no unfinished restore or recovery. Snapshots cannot tell
+/// their stopped members from failed ones, so no alarm counts either.
+pub(super) fn parked_clusters(states: &[EtcdClusterState<'_>], scope: &Scope) -> BTreeSet<Cluster> {
+    let clusters = states.iter().map(|state| &state.etcd_cluster.cluster);
+    let parked = clusters.filter(|cluster| scope.clusters.is_parked(cluster));
+    let mut parked: BTreeSet<Cluster> = parked.cloned().collect();
+    for state in states.iter().filter(|state| state.is_being_restored()) {
+        parked.remove(&state.etcd_cluster.cluster);
+    }
+    parked
 }
 
 /// Counts each etcd cluster's members that have their volumes but are unhealthy. `stopped` holds the
@@ -146,6 +162,7 @@ impl EtcdClusterMetrics {
 pub(super) fn not_working_counts(
     states: &[EtcdClusterState<'_>],
     stopped: &BTreeSet<Cluster>,
+    parked: &BTreeSet<Cluster>,
     now: Timestamp,
 ) -> Vec<usize> {
     let diagnoses = diagnose(
@@ -156,7 +173,7 @@ pub(super) fn not_working_counts(
     states
         .iter()
         .zip(&diagnoses)
-        .map(|(state, diagnosis)| count_not_working(state, diagnosis, stopped, now))
+        .map(|(state, diagnosis)| count_not_working(state, diagnosis, stopped, parked, now))
         .collect()
 }
 
@@ -164,6 +181,7 @@ fn count_not_working(
     state: &EtcdClusterState<'_>,
     diagnosis: &EtcdClusterDiagnosis<'_>,
     stopped: &BTreeSet<Cluster>,
+    parked: &BTreeSet<Cluster>,
     now: Timestamp,
 ) -> usize {
     let mut not_working = diagnosis.faulty_members();
@@ -173,10 +191,14 @@ fn count_not_working(
     }
     not_working.extend(state.health.stuck_on_blank_volumes(state.own_points(), now));
     let survivors = state.health.survivors();
-    if matches!(
-        state.health.finding_kind(),
-        Some(FindingKind::MissingVoters | FindingKind::NoProgress)
-    ) {
+    let finding = state.health.finding_kind();
+    if finding == Some(FindingKind::MissingVoters) {
+        not_working.extend(&survivors);
+    }
+    if parked.contains(&state.etcd_cluster.cluster) {
+        return not_working.len();
+    }
+    if finding == Some(FindingKind::NoProgress) {
         not_working.extend(&survivors);
     }
     // `backup` does not see the Auto Scaling groups, so it cannot recognize a rolling update, which

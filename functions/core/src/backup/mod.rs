@@ -26,6 +26,7 @@ mod failure;
 mod metrics;
 mod outcomes;
 mod report;
+mod unhealthy;
 
 #[cfg(test)]
 pub(crate) mod tests;
@@ -44,6 +45,7 @@ pub use planner::plan;
 pub use report::{BackupReport, report, report_listing_failure};
 pub use request::BackupRunRequest;
 pub use token_bucket::{CallRate, PendingLimit, TokenBucket};
+pub use unhealthy::UnhealthyClusters;
 
 pub use crate::model::inventory::new_snapshot::BackupTrigger;
 pub use crate::model::inventory::problem::MemberProblem;

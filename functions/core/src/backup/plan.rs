@@ -36,6 +36,8 @@ pub struct BackupPlan {
     pub pending: BTreeSet<SnapshotId>,
     /// The number of untrusted snapshots.
     pub untrusted: usize,
+    /// The clusters that have untrusted snapshots.
+    pub untrusted_clusters: BTreeSet<Cluster>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }

@@ -7,16 +7,17 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::members::MemberBackupPlanner;
-use super::metrics::not_working_counts;
+use super::metrics::{not_working_counts, parked_clusters};
 use super::plan::{
     BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, PreviousBackup, SnapshotAction,
 };
 use super::request::BackupRunRequest;
 use super::warnings;
-use crate::model::ec2::ids::SnapshotId;
+use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::exemption::clusters_stopped_for_restore;
+use crate::model::inventory::left_out::left_out_clusters;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::new_snapshot::BackupTrigger;
 use crate::model::inventory::problem::MemberProblem;
@@ -50,6 +51,7 @@ pub fn plan(
         .unwrap_or_else(|| request.slot(settings, now));
     let pending = pending_ids(&inventory.trusted);
     let untrusted = inventory.untrusted.in_scope.len();
+    let untrusted_clusters = inventory.untrusted.clusters.clone();
     let existing = inventory.hints.clone();
     let states = inventory.into_states(slot);
     let mut not_found = warnings::not_found(&states, &existing, &request.scope);
@@ -61,7 +63,9 @@ pub fn plan(
         }
     }
 
+    let parked = parked_clusters(&states, &request.scope);
     let planner = BackupPlanner {
+        parked: &parked,
         slot,
         request,
         settings,
@@ -74,7 +78,7 @@ pub fn plan(
         locks_unknown: listing.locks_error.is_some(),
     };
     let mut etcd_clusters = Vec::new();
-    let not_working = not_working_counts(&states, &stopped, now);
+    let not_working = not_working_counts(&states, &stopped, &parked, now);
     for (state, not_working) in states.into_iter().zip(not_working) {
         etcd_clusters.push(planner.plan_etcd_cluster(state, not_working, &mut warnings));
     }
@@ -87,7 +91,8 @@ pub fn plan(
         warnings.push(Warning::new(WarningType::PruningPaused, message));
     }
     if etcd_clusters.is_empty() && not_found.is_empty() && !settings.is_standby {
-        warnings.push(warnings::nothing_to_back_up());
+        let left_out = left_out_clusters(&listing.volumes, &request.scope);
+        warnings.push(warnings::nothing_to_back_up(&left_out));
     }
     BackupPlan {
         slot,
@@ -96,6 +101,7 @@ pub fn plan(
         not_found,
         pending,
         untrusted,
+        untrusted_clusters,
         warnings,
     }
 }
@@ -128,6 +134,7 @@ struct BackupPlanner<'a> {
     settings: &'a BackupSettings,
     now: Timestamp,
     prune_run: PruneRun<'a>,
+    parked: &'a BTreeSet<Cluster>,
     /// Whether the locked snapshots could not be listed.
     locks_unknown: bool,
 }
@@ -146,7 +153,11 @@ impl BackupPlanner<'_> {
         for member in &state.members {
             warnings.extend(warnings::replaced_volume(&state, member));
         }
-        let stalled = warnings::stalled_members(&state);
+        let stalled = if self.parked.contains(&etcd_cluster.cluster) {
+            Vec::new()
+        } else {
+            warnings::stalled_members(&state)
+        };
         warnings.extend_from_slice(&stalled);
         warnings.extend(state.leftover_warning());
         if state.has_shrunk && !self.request.accept_members {

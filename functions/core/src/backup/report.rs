@@ -1,5 +1,7 @@
 //! Builds a backup run's report from its plan and outcomes.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::backup::{
     Action, BackupResult, KeptPoint, MemberReport, Outcome, PointReport,
@@ -13,7 +15,7 @@ use super::failure::summarize_failure;
 use super::metrics::EtcdClusterMetrics;
 use super::outcomes::{EtcdClusterOutcome, MemberBackupOutcome};
 use super::plan::{BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, SlotSnapshot};
-use crate::model::ec2::ids::{EtcdClusterId, MemberRef};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, MemberRef};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::prune::DeletionOutcome;
@@ -36,6 +38,8 @@ pub struct BackupReport {
     pub metrics: Vec<EtcdClusterMetrics>,
     /// The number of untrusted snapshots.
     pub untrusted: usize,
+    /// The clusters that have untrusted snapshots.
+    pub untrusted_clusters: BTreeSet<Cluster>,
 }
 
 /// Builds a run's report. `outcomes` must be in the order of the plan's etcd clusters.
@@ -93,6 +97,7 @@ pub fn report(
         notice,
         metrics,
         untrusted: plan.untrusted,
+        untrusted_clusters: plan.untrusted_clusters.clone(),
     }
 }
 
@@ -109,6 +114,7 @@ pub fn report_listing_failure(slot: Slot, reason: Text) -> BackupReport {
         notice,
         metrics: Vec::new(),
         untrusted: 0,
+        untrusted_clusters: BTreeSet::new(),
     }
 }
 

@@ -225,7 +225,7 @@ mod tests {
     use super::*;
 
     fn parse_event(event: &Event) -> Result<BackupRunRequest, Text> {
-        BackupRunRequest::from_event(event, "id", &ClusterSet::All)
+        BackupRunRequest::from_event(event, "id", &ClusterSet::ALL)
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Warning messages for backup plans.
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::left_out::{self, LeftOutCluster};
 use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
@@ -107,7 +108,11 @@ pub(super) fn not_found(
     warnings
 }
 
-pub(super) fn nothing_to_back_up() -> Warning {
+pub(super) fn nothing_to_back_up(left_out: &[LeftOutCluster]) -> Warning {
+    if let Some(names) = left_out::sentence(left_out) {
+        let message = format!("every cluster is left out. {}", names.trim_end_matches('.'));
+        return Warning::new(WarningType::NotFound, message);
+    }
     let message = format!(
         "no volume has both a `{}` tag and a `{}<name>` tag: there is nothing to back up",
         tags::CLUSTER,

@@ -1,5 +1,6 @@
-//! Lists of warnings and untrusted snapshots, shared by several views.
+//! Lists of warnings, untrusted snapshots and clusters without backups, shared by several views.
 
+use etcd_backup_contract::left_out::LeftOutCluster;
 use etcd_backup_contract::warning::{Warning, merge_warnings};
 use maud::{Markup, html};
 
@@ -21,6 +22,18 @@ pub(crate) fn render_warnings(viewer: &ViewContext, warnings: &[Warning]) -> Mar
                     (count(warnings.len() - MAX_WARNINGS, "more warning")) ". To see them all, send " code { "{}" }
                     " to the " code { "plan" } " function."
                 }
+            }
+        }
+    }
+}
+
+/// Renders the clusters that the stack does not back up, each with the parameter that causes this.
+pub(super) fn render_left_out(left_out: &[LeftOutCluster]) -> Markup {
+    html! {
+        @if !left_out.is_empty() {
+            h3 { "Not backed up" }
+            ul class="notes" {
+                @for it in left_out { li { strong { (it.cluster) } ": " (render_text(it.parameter.reason())) } }
             }
         }
     }

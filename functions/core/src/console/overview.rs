@@ -2,6 +2,7 @@
 
 use etcd_backup_contract::copy::{self, CopyStatus};
 use etcd_backup_contract::field;
+use etcd_backup_contract::status::FindingKind;
 use maud::{Markup, html};
 
 use super::action::{ButtonStyle, etcd_cluster_event};
@@ -9,7 +10,7 @@ use super::copies;
 use super::formatting::{count, format_age, sanitize};
 use super::functions::ViewFunction;
 use super::need::render_diagnosis;
-use super::notes::render_warnings;
+use super::notes::{render_left_out, render_warnings};
 use super::page::render_page;
 use super::readiness;
 use super::recovery::recorded;
@@ -41,6 +42,8 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
         name.to_lowercase().contains(&query)
     });
     copied.sort_by_key(|row| !row.stale);
+    let mut left_out = assessment.left_out.clone();
+    left_out.retain(|it| it.cluster.to_lowercase().contains(&query));
     let total = assessment.etcd_clusters.len() + assessment.copies.len();
     let only_cluster = viewer.home[field!(console.cluster).as_str()].as_str();
     let actions =
@@ -54,7 +57,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
     });
     let body = html! {
         @if total > SEARCH_THRESHOLD && viewer.functions.is_some() { (render_search_form(viewer)) }
-        @if matching.is_empty() && copied.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
+        @if matching.is_empty() && copied.is_empty() && left_out.is_empty() { p { (no_results_message(&viewer.query, only_cluster)) } }
         ul class="rows" { (render_rows(viewer, &matching[..matching.len().min(MAX_ROWS)])) }
         @if matching.len() > MAX_ROWS {
             p { (count(matching.len() - MAX_ROWS, "more etcd cluster")) " not shown: those that need the least attention. Find one by its name." }
@@ -65,17 +68,19 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
         @if copied.len() > MAX_ROWS {
             p { "The copies of " (count(copied.len() - MAX_ROWS, "more etcd cluster")) " are not shown. Find one by its name." }
         }
+        (render_left_out(&left_out))
         (render_warnings(viewer, &warnings))
     };
     let title = match copy::headline(&copied) {
         Some(headline) if matching.is_empty() => headline,
-        _ => summary(&matching),
+        _ => summary(&matching, left_out.len()),
     };
     render_page(viewer, &viewer.home, &html! { (title) }, &actions, &body)
 }
 
-/// Summarizes in one sentence how many etcd clusters need attention.
-fn summary(matching: &[&EtcdClusterDetails]) -> String {
+/// Summarizes in one sentence how many etcd clusters need attention, and how many clusters are left
+/// out.
+fn summary(matching: &[&EtcdClusterDetails], left_out: usize) -> String {
     let urgent = matching
         .iter()
         .filter(|details| details.health.need.is_urgent())
@@ -93,6 +98,12 @@ fn summary(matching: &[&EtcdClusterDetails]) -> String {
     let has_closing_steps = matching.iter().any(|it| it.health.has_closing_steps);
     match (urgent, others) {
         (0, 0) if has_closing_steps => format!("{all}: a restore may have steps left"),
+        (0, 0) if left_out > 0 => {
+            format!(
+                "{all} backed up, {} not backed up",
+                count(left_out, "cluster")
+            )
+        }
         (0, 0) => format!("{all}: nothing to do"),
         (0, others) => format!("{all}: {others} to check"),
         (_, 0) => format!("{all}: {act_now}"),
@@ -150,6 +161,7 @@ fn render_row(
     button: Option<Markup>,
     advice: Option<Markup>,
 ) -> Markup {
+    let is_parked = details.health.finding == Some(FindingKind::Parked);
     html! {
         li {
             div {
@@ -160,7 +172,7 @@ fn render_row(
             dl {
                 div { dt { "Last backup" } dd { (format_age(details.health.newest, viewer.now)) } }
                 div { dt { "Last verified" } dd { (format_age(details.health.verified, viewer.now)) } }
-                div { dt { "Members" } dd class="chips" { @for member in &details.health.members { (render_member_chip(member)) } } }
+                div { dt { "Members" } dd class="chips" { @for member in &details.health.members { (render_member_chip(member, is_parked)) } } }
             }
             div { p class="soft" { "Last 24 hours" } (render_last_day(&details.points, viewer.now)) }
             div class="actions" { (button.unwrap_or_default()) }
@@ -174,10 +186,10 @@ fn render_row(
 }
 
 /// Renders a member's name, with an indicator if it has a problem.
-fn render_member_chip(member: &MemberHealth) -> Markup {
+fn render_member_chip(member: &MemberHealth, is_parked: bool) -> Markup {
     let name = member.member.as_ref().map_or("?", |member| member.as_str());
     html! {
-        @if member.problem.is_none() { span { (name) } }
+        @if member.problem.is_none() || is_parked { span { (name) } }
         @else if member.volume.is_none() { span class="bad" { (name) " lost" } }
         @else { span class="warn" { (name) " ?" } }
     }

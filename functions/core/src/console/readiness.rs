@@ -7,7 +7,7 @@ use super::action::{ButtonStyle, to_payload};
 use super::badge::Badge;
 use super::formatting::{format_list, format_time, render_text, sanitize};
 use super::functions::ViewFunction;
-use super::notes::render_warnings;
+use super::notes::{render_left_out, render_warnings};
 use super::page::{notice, render_page};
 use super::view::ViewContext;
 
@@ -63,6 +63,7 @@ pub fn render_readiness(viewer: &ViewContext, response: &Response) -> String {
             h3 { "Out of time" }
             p { "Check these clusters one at a time: " (format_list(&report.missed)) }
         }
+        (render_left_out(&report.left_out))
         (render_warnings(viewer, &report.warnings))
         (section("Checked", &report.checked, |checked| html! {
             (checked.etcd_cluster) " of " (checked.cluster) ": the point of " (format_time(checked.recovery_point))

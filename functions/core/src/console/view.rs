@@ -57,12 +57,13 @@ impl DashboardView {
 
     /// Returns the scope to list from AWS for this view.
     #[must_use]
-    pub fn scope(&self) -> Scope {
+    pub fn scope(&self, clusters: &ClusterSet) -> Scope {
         match self {
             Self::Overview(scope) => scope.clone(),
-            Self::EtcdCluster(etcd_cluster) | Self::Point(etcd_cluster, _) => {
-                Scope::from(etcd_cluster)
-            }
+            Self::EtcdCluster(etcd_cluster) | Self::Point(etcd_cluster, _) => Scope {
+                clusters: clusters.only([etcd_cluster.cluster.clone()]),
+                etcd_cluster: Some(etcd_cluster.name.clone()),
+            },
         }
     }
 }
@@ -184,7 +185,7 @@ mod tests {
     fn view(event: Value) -> Result<DashboardView, Text> {
         DashboardView::from_event(
             &serde_json::from_value(event).map_err(|error| error.to_string())?,
-            &ClusterSet::All,
+            &ClusterSet::ALL,
         )
     }
 

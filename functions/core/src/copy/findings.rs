@@ -79,8 +79,8 @@ pub(super) fn source_warning(
     let shortest_gap = gaps.map(|pair| pair[0].slot.since(pair[1].slot)).min();
     let problem = match replication.source.newest().map(|point| point.slot) {
         None => format!(
-            "has no usable recovery point in {source}. Check the backups there. If that region's \
-             `Clusters` leaves it out on purpose, set `Clusters` here too"
+            "has no usable recovery point in {source}. Check the backups there. If that region \
+             leaves it out on purpose, use the same `Clusters` and `ExcludeClusters` here"
         ),
         Some(_) if shortest_gap.is_some_and(|gap| gap > interval) => {
             format!("is backed up in {source} less often than COPY_INTERVAL ({interval:#})")

@@ -177,8 +177,8 @@ fn not_found(
     let mut found: BTreeSet<&EtcdClusterId> = source.keys().chain(copies.etcd_clusters()).collect();
     if found.is_empty() {
         return vec![text![
-            "{region} has no etcd volumes or recovery points of {scope}. Check COPY_FROM_REGION and \
-             the cluster names"
+            "{region} has no etcd volumes or recovery points of {scope}. Check COPY_FROM_REGION, \
+             the cluster names and EXCLUDE_CLUSTERS"
         ]];
     }
     let with_volumes: Vec<_> = local

@@ -34,6 +34,8 @@ pub struct StoreToWatch {
     pub store: Result<StoreContents, UnreadableStore>,
     /// The times of the etcd cluster's oldest and newest recovery points.
     pub points: RangeInclusive<Timestamp>,
+    /// Whether the cluster may be stopped, in which case etcd-manager takes no backups.
+    pub is_parked: bool,
 }
 
 /// A store backup that is due for a full verification.
@@ -54,6 +56,8 @@ pub struct WatchReport {
     pub to_verify: Vec<BackupToVerify>,
     /// An error naming the stores that could not be listed, which fails the run.
     pub error: Option<String>,
+    /// The age in seconds of each etcd cluster's newest backup, except for parked clusters.
+    pub ages: Vec<i64>,
 }
 
 impl WatchReport {
@@ -68,17 +72,11 @@ impl WatchReport {
             .collect()
     }
 
-    /// Takes the age of each etcd cluster's newest backup, and returns the largest in seconds, or
-    /// `None` if no store could be listed. Returns 0 if there are no stores, because reporting no
-    /// value would also trigger the alarm.
+    /// Returns the largest of the ages, or `None` if no such store could be listed. Returns 0 if
+    /// there are none, because reporting no value would also trigger the alarm.
     #[must_use]
     pub fn max_age(&self) -> Option<i64> {
-        let max = self
-            .result
-            .stores
-            .iter()
-            .filter_map(|store| store.age_seconds)
-            .max();
+        let max = self.ages.iter().copied().max();
         if max.is_none() && self.error.is_none() {
             return Some(0);
         }
@@ -103,12 +101,14 @@ pub fn watch(
     };
     let mut to_verify = Vec::new();
     let mut unlisted = Vec::new();
+    let mut ages = Vec::new();
     for (
         etcd_cluster,
         StoreToWatch {
             location,
             store,
             points,
+            is_parked,
         },
     ) in stores
     {
@@ -150,9 +150,11 @@ pub fn watch(
                 backup: newest.name.clone(),
             });
         }
-        result
-            .stores
-            .push(watched_store(etcd_cluster, &backups, *points.start(), now));
+        let watched = watched_store(etcd_cluster, &backups, *points.start(), now);
+        if !is_parked {
+            ages.extend(watched.age_seconds);
+        }
+        result.stores.push(watched);
     }
     // Rotate the order daily, so that running out of time does not always skip the same backups.
     if !to_verify.is_empty() {
@@ -171,6 +173,7 @@ pub fn watch(
         result,
         to_verify,
         error,
+        ages,
     }
 }
 

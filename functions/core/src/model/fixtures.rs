@@ -208,6 +208,7 @@ impl BackupSettings {
             required_tags: Tags::new(),
             copy_custom_tags: true,
             is_standby: false,
+            verification_lag: Some(SignedDuration::ZERO),
         }
     }
 

@@ -75,4 +75,6 @@ pub struct BackupSettings {
     pub copy_custom_tags: bool,
     /// Whether `COPY_FROM_REGION` is set, so that the clusters may run in another region.
     pub is_standby: bool,
+    /// `VERIFY`: how far the newest verified point may trail the newest point. `None` if it is off.
+    pub verification_lag: Option<SignedDuration>,
 }

@@ -387,7 +387,7 @@ mod tests {
             event["cluster"] = "k8s.example.com".into();
             let event = serde_json::from_value(event).unwrap();
             let accepted =
-                ObjectsRequest::from_event(&event, &ClusterSet::All, FileInputs::default());
+                ObjectsRequest::from_event(&event, &ClusterSet::ALL, FileInputs::default());
             let reason = accepted.unwrap_err().to_string();
             assert!(reason.contains(expected), "{reason}");
         }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Text, join};
 use etcd_backup_contract::copy::CopyStatus;
+use etcd_backup_contract::left_out::LeftOutCluster;
 use etcd_backup_contract::restore::ListedPoint;
 use etcd_backup_contract::status::Status;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -18,6 +19,7 @@ use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::ignored::NotFoundHints;
+use crate::model::inventory::left_out::left_out_clusters;
 use crate::model::inventory::list::listed_point;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::{EtcdClusterState, PruneConditions, PruneRun};
@@ -34,6 +36,8 @@ pub struct Assessment {
     pub etcd_clusters: Vec<EtcdClusterDetails>,
     /// The scheduled copies from other regions.
     pub copies: Vec<CopyStatus>,
+    /// The clusters that have etcd volumes, but get no scheduled backups.
+    pub left_out: Vec<LeftOutCluster>,
     /// Other warnings for the operator, as `plan` reports them.
     pub warnings: Vec<Warning>,
 }
@@ -122,6 +126,7 @@ pub fn assess(
         copies: histories
             .map(|history| copies.status(history, now))
             .collect(),
+        left_out: left_out_clusters(&listing.volumes, scope),
         warnings,
     }
 }
@@ -143,6 +148,7 @@ impl Assessment {
             at: now,
             etcd_clusters: statuses(healths),
             copies: self.copies,
+            left_out: self.left_out,
             warnings: self.warnings,
         }
     }

@@ -1,6 +1,6 @@
 //! Diagnoses one etcd cluster and its members, and determines the most urgent action.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::point::PointState;
@@ -18,6 +18,7 @@ use super::next_steps::{StageObstacles, next_steps};
 use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
+use super::stopped::{is_only_stopped, rank_last};
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
@@ -134,11 +135,24 @@ impl<'a> HealthAssessor<'a> {
             standby_etcd_clusters(&self.listing.snapshots, &self.listing.volumes, self.now);
         standby.retain(|standby| standby.is_failing_over || standby.local.exists());
         let mut reports = Vec::new();
+        let mut stopped = BTreeSet::new();
         for (state, diagnosis) in states.iter().zip(&diagnoses) {
-            let mut report = self.health(state, diagnosis);
+            let mut report = self.health(state, diagnosis, diagnosis.need);
             let mut on_nodes = all.clone();
             on_nodes.retain(|(other, _)| other.etcd_cluster.cluster == state.etcd_cluster.cluster);
             self.add_steps(&mut report, state, diagnosis, &on_nodes);
+            let cluster = &state.etcd_cluster.cluster;
+            if is_only_stopped(on_nodes.iter().map(|(_, it)| *it), self.signals) {
+                stopped.insert(cluster);
+            }
+            let is_parked = stopped.contains(cluster) && self.scope.clusters.is_parked(cluster);
+            if is_parked && report.need == Need::Start && !report.has_closing_steps {
+                report = self.health(state, diagnosis, None);
+                self.add_steps(&mut report, state, diagnosis, &on_nodes);
+                if report.need == Need::Nothing {
+                    report.finding = Some(FindingKind::Parked);
+                }
+            }
             add_failover(&mut report, &standby);
             // Another etcd cluster's steps come first, because kops would give it blank volumes.
             if on_nodes.iter().all(|(_, other)| other.need.is_none()) {
@@ -146,6 +160,7 @@ impl<'a> HealthAssessor<'a> {
             }
             reports.push(report);
         }
+        rank_last(&mut reports, stopped);
         reports
     }
 
@@ -274,10 +289,12 @@ impl<'a> HealthAssessor<'a> {
         (members, has_member_problem)
     }
 
+    /// `diagnosed` is the action that the members need.
     fn health(
         &self,
         state: &EtcdClusterState<'_>,
         diagnosis: &EtcdClusterDiagnosis<'_>,
+        diagnosed: Option<Need>,
     ) -> HealthReport {
         let faults: Vec<HealthFault> = state.health.faults().cloned().collect();
         let (mut members, has_member_problem) = self.members(state, &faults);
@@ -291,7 +308,7 @@ impl<'a> HealthAssessor<'a> {
         let damage = latest_damage(state);
         let symptoms = Symptoms {
             has_member_problem,
-            diagnosed: diagnosis.need,
+            diagnosed,
             migration,
             replaced_data: replaced_data.as_ref(),
             damage: damage.as_ref(),

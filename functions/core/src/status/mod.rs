@@ -13,6 +13,7 @@ mod need;
 mod restart;
 mod restore_offer;
 mod restores;
+mod stopped;
 
 // Remedies for the operator.
 mod next_steps;

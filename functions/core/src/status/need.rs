@@ -11,9 +11,6 @@ use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::startable::known_flaw;
 use crate::model::point::survivor::is_survivor_point;
 
-/// Maximum age of the newest recovery point, in backup intervals.
-const MAX_AGE_INTERVALS: i32 = 3;
-
 /// How far the newest verified point may lag the newest point, on top of the maximum backup age.
 /// `verify` may be configured to read only one point a day.
 const MAX_VERIFICATION_LAG: SignedDuration = SignedDuration::from_hours(24);
@@ -100,7 +97,7 @@ fn overdue_action(
     period: SlotInterval,
     now: Timestamp,
 ) -> Option<Need> {
-    let recent = period.length() * MAX_AGE_INTERVALS;
+    let recent = period.max_point_age();
     let Some(newest) = state.newest_complete() else {
         return Some(Need::Backup);
     };

@@ -70,9 +70,9 @@ fn replaces_member(need: Need) -> bool {
 }
 
 fn sort_by_urgency(states: &mut [EtcdClusterStatus]) {
-    // Give all urgent needs the same sort key, because those etcd clusters are already in the order
-    // in which to repair them.
-    states.sort_by_key(|state| state.need.max(Need::CorrectStore));
+    // Only the etcd clusters with an unsafe store are out of order. They follow the urgent ones.
+    let urgent = states.iter().take_while(|it| it.need.is_urgent()).count();
+    states[urgent..].sort_by_key(|state| state.need != Need::CorrectStore);
     let Some(first) = states.first().filter(|first| replaces_member(first.need)) else {
         return;
     };
@@ -113,6 +113,9 @@ fn add_risks(state: &mut EtcdClusterStatus, risks: &[Warning]) {
         if is_own && replaces_member(state.need) {
             state.need = Need::CorrectStore;
         }
+    }
+    if state.need.requires_action() && state.finding == Some(FindingKind::Parked) {
+        state.finding = None;
     }
     let risk_count = steps.len();
     steps.extend(state.next_steps.iter().cloned());

@@ -53,7 +53,7 @@ const CAUTIONS: [(WarningType, &str); 5] = [
 pub fn summarize(response: &Response, event: &Event, now: Timestamp) -> Summary {
     let result = match response {
         Response::Restore(result) => result,
-        Response::List(list) => return status::summarize_list(list),
+        Response::List(list) => return status::summarize_list(list).with_left_out(&list.left_out),
     };
     let mut summary = Summary::new(format!("{}.", result.headline(now).text.as_str()));
     if result.outcome == Outcome::Planned {

@@ -17,6 +17,10 @@ use super::events::{suggested_restore, with_suggestion};
 /// Summarizes the status of all etcd clusters.
 #[must_use]
 pub fn summarize(status: &Status) -> Summary {
+    summarize_etcd_clusters(status).with_left_out(&status.left_out)
+}
+
+fn summarize_etcd_clusters(status: &Status) -> Summary {
     let copies = copy::headline(&status.copies);
     let Some((most_urgent, others)) = status.etcd_clusters.split_first() else {
         let nothing = "No matching etcd cluster was found in this account and region.";

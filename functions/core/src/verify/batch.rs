@@ -16,7 +16,7 @@ use super::planner::{set_source_region, sort_inspections};
 use super::request::{SnapshotQuery, VerifyPolicy, VerifySettings};
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::outcomes::zip_outcomes;
-use crate::model::ec2::scope::{ClusterSet, Scope};
+use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot, SnapshotState};
@@ -87,7 +87,7 @@ impl MessageBatch {
             return SnapshotQuery::Nothing;
         }
         let scope = Scope {
-            clusters: ClusterSet::Named(clusters),
+            clusters: settings.clusters.only(clusters),
             etcd_cluster: None,
         };
         SnapshotQuery::Tagged(scope)

@@ -17,7 +17,8 @@ pub struct VerifyMetrics {
     pub etcd_cluster: EtcdClusterId,
     /// `SnapshotsVerified`: snapshots that got any verdict in this run.
     pub verified: usize,
-    /// `SnapshotsCorrupt`: snapshots that this run found corrupt.
+    /// `SnapshotsCorrupt`: snapshots that this run found corrupt, except for a new member's blank
+    /// volume.
     pub corrupt: usize,
     /// `SnapshotsUnsupported`: snapshots that this run gave the `unsupported` verdict.
     pub unsupported: usize,
@@ -52,10 +53,14 @@ impl VerifyMetrics {
                 unsupported: 0,
             });
             metrics.verified += 1;
+            // A backup can run before etcd has started on a volume that kops has just created.
+            let has_not_started = inspection.is_new_member
+                && inspection.source_region.is_none()
+                && findings.layout.is_none();
             match findings.verdict {
-                Verdict::Corrupt => metrics.corrupt += 1,
+                Verdict::Corrupt if !has_not_started => metrics.corrupt += 1,
                 Verdict::Unsupported => metrics.unsupported += 1,
-                Verdict::Ok | Verdict::Degraded => {}
+                Verdict::Ok | Verdict::Degraded | Verdict::Corrupt => {}
             }
         }
         by_etcd_cluster.into_values().collect()

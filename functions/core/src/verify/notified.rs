@@ -160,7 +160,7 @@ impl<'a> BatchContext<'a> {
         if list.iter().all(|listed| listed.earlier_verdict.is_some()) {
             return Err(not_due(NotDueReason::HasVerdict));
         }
-        self.observed.deepen_after_damage(&mut list);
+        self.observed.add_history(&mut list);
 
         let mut warnings = self.observed.unreadable.clone();
         for refusal in refusals {

@@ -1,6 +1,7 @@
 //! The plan of a `verify` run: which snapshots to inspect, and in which order.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use etcd_backup_contract::warning::Warning;
 
@@ -10,7 +11,7 @@ use crate::model::raft::RaftPosition;
 use crate::model::raft::startup::PositionUnknown;
 use crate::model::raft::verdict::Verdict;
 use crate::model::snapshot::scheduled_copy::copies_by_region;
-use crate::model::snapshot::{CorruptVolumes, Snapshot};
+use crate::model::snapshot::{CorruptVolumes, ManagedSnapshot, Snapshot};
 
 /// The snapshots that EC2 listed for a `verify` run.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -38,8 +39,30 @@ impl ObservedSnapshots {
             .collect()
     }
 
+    /// Adds what the earlier snapshots say to these inspections.
+    pub(super) fn add_history(&self, inspections: &mut [SnapshotInspection]) {
+        self.deepen_after_damage(inspections);
+        self.mark_new_members(inspections);
+    }
+
+    fn mark_new_members(&self, inspections: &mut [SnapshotInspection]) {
+        let mut first: BTreeMap<Arc<MemberRef>, ManagedSnapshot> = BTreeMap::new();
+        let snapshots = self.snapshots.iter();
+        for snapshot in snapshots.filter_map(Snapshot::to_managed_or_copy) {
+            let earliest = first.get(&snapshot.member_ref);
+            if earliest.is_none_or(|earliest| snapshot.started < earliest.started) {
+                first.insert(snapshot.member_ref.clone(), snapshot);
+            }
+        }
+        for inspection in inspections {
+            inspection.is_new_member = first
+                .get(&inspection.member_ref)
+                .is_some_and(|first| first.id == inspection.snapshot && first.volume.created_blank);
+        }
+    }
+
     /// Makes these inspections deep where the volume's last verdict is `corrupt`.
-    pub(super) fn deepen_after_damage(&self, inspections: &mut [SnapshotInspection]) {
+    fn deepen_after_damage(&self, inspections: &mut [SnapshotInspection]) {
         let corrupt = CorruptVolumes::find(&self.snapshots);
         let suspects: BTreeSet<&SnapshotId> = self
             .snapshots
@@ -127,6 +150,8 @@ pub struct SnapshotInspection {
     pub is_retry: bool,
     /// Whether the recovery point is so old that a read error in a sweep is only a warning.
     pub is_old: bool,
+    /// Whether this is the member's first snapshot, and its volume was created blank.
+    pub is_new_member: bool,
 }
 
 impl SnapshotInspection {

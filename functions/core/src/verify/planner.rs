@@ -144,7 +144,7 @@ fn plan_in_history(
         }
         VerifyRequest::Sweep => plan_sweep(observed, settings, now),
     };
-    observed.deepen_after_damage(&mut inspections.list);
+    observed.add_history(&mut inspections.list);
     Ok(inspections)
 }
 
@@ -227,6 +227,7 @@ pub(super) fn plan_inspection(
             .as_deref()
             .is_some_and(verdict::is_in_progress),
         is_old: false,
+        is_new_member: false,
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::{Text, field_error};
 use etcd_backup_contract::verify::Event;
 use etcd_backup_contract::{field, text};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 
 use super::periodic::VerifySchedule;
 use super::plan::ObservedSnapshots;
@@ -169,4 +169,17 @@ pub enum VerifyPolicy {
     Periodic(VerifySchedule),
     /// Verify only on request.
     Off,
+}
+
+impl VerifyPolicy {
+    /// Returns how far the newest verified point may trail the newest point, or `None` if no point
+    /// is verified automatically.
+    #[must_use]
+    pub fn lag(self) -> Option<SignedDuration> {
+        match self {
+            Self::All => Some(SignedDuration::ZERO),
+            Self::Periodic(schedule) => Some(schedule.every.length()),
+            Self::Off => None,
+        }
+    }
 }

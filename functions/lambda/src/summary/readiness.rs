@@ -4,7 +4,7 @@ use etcd_backup_contract::readiness::Response;
 use etcd_backup_contract::summary::Summary;
 
 pub(crate) fn summarize(response: &Response) -> Summary {
-    let mut summary = Summary::new(response.headline());
+    let mut summary = Summary::new(response.headline()).with_left_out(&response.report.left_out);
     if !response.report.problems.is_empty() {
         summary = summary.with_sentence(
             "Fix what is listed under `problems`, then check again. A problem is no reason to \

@@ -3,10 +3,18 @@
 
 use std::time::Duration;
 
-use etcd_backup_core::backup::{Action, BackupReport, BackupRunRequest, failure_cause};
+use etcd_backup_core::backup::{
+    Action, BackupReport, BackupRunRequest, UnhealthyClusters, failure_cause,
+};
+use etcd_backup_core::model::settings::BackupSettings;
 use tracing::{error, info, warn};
 
-pub(crate) fn log_report(request: &BackupRunRequest, report: &BackupReport, elapsed: Duration) {
+pub(crate) fn log_report(
+    request: &BackupRunRequest,
+    report: &BackupReport,
+    settings: &BackupSettings,
+    elapsed: Duration,
+) {
     let result = &report.result;
     for warning in &result.warnings {
         warn!("{warning}");
@@ -25,6 +33,11 @@ pub(crate) fn log_report(request: &BackupRunRequest, report: &BackupReport, elap
     }
     if let Some(failure) = &report.failure {
         error!("Backup incomplete: {}", failure.as_str());
+    }
+    // This comes last, because the dashboard's table shows only the newest lines.
+    let unhealthy = UnhealthyClusters::find(report, settings);
+    if unhealthy.count() > 1 {
+        warn!("{unhealthy}");
     }
     let members = || {
         result

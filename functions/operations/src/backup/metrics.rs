@@ -4,7 +4,7 @@
 
 use etcd_backup_contract::metric::Metric;
 use etcd_backup_contract::warning::Warning;
-use etcd_backup_core::backup::{BackupReport, EtcdClusterMetrics};
+use etcd_backup_core::backup::{BackupReport, EtcdClusterMetrics, UnhealthyClusters};
 use etcd_backup_core::model::settings::BackupSettings;
 
 use crate::sink::{MetricRecord, MetricValue, Sink, aggregate};
@@ -33,7 +33,7 @@ pub(crate) fn emit(
         .collect();
     if covers_all && !metrics.is_empty() {
         records.push(MetricRecord {
-            values: totals(metrics, report.untrusted),
+            values: totals(report, settings),
             etcd_cluster: None,
         });
     } else if covers_all && settings.is_standby && report.failure.is_none() {
@@ -47,11 +47,15 @@ pub(crate) fn emit(
 }
 
 #[expect(clippy::cast_precision_loss, reason = "counts are far below 2^52")]
-fn totals(metrics: &[EtcdClusterMetrics], untrusted: usize) -> Vec<MetricValue> {
+fn totals(report: &BackupReport, settings: &BackupSettings) -> Vec<MetricValue> {
+    let unhealthy = UnhealthyClusters::find(report, settings).count();
+    let metrics = report.metrics.iter();
     aggregate(
         metrics
-            .iter()
             .flat_map(EtcdClusterMetrics::aggregate_values)
-            .chain([(Metric::SnapshotsDoubtful, untrusted as f64)]),
+            .chain([
+                (Metric::SnapshotsDoubtful, report.untrusted as f64),
+                (Metric::ClustersUnhealthy, unhealthy as f64),
+            ]),
     )
 }

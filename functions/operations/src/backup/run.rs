@@ -136,7 +136,7 @@ impl Operation for BackupService {
         if !request.dry_run {
             self.publish_report(&request, &mut report, run).await;
         }
-        log::log_report(&request, &report, started.elapsed());
+        log::log_report(&request, &report, &self.config.settings, started.elapsed());
         match report.failure {
             None => Ok(Response::Backup(report.result)),
             Some(reason) => Err(

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdCluster, EtcdClusterId};
-use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_etcd::etcd_manager::StoreNames;
 use futures::future::try_join_all;
 
@@ -56,9 +56,9 @@ fn known_names(scope: &Scope) -> Vec<StoreNames> {
         cluster: cluster.map(ToString::to_string),
         etcd_cluster: scope.etcd_cluster.as_ref().map(ToString::to_string),
     };
-    match &scope.clusters {
-        ClusterSet::All => vec![for_cluster(None)],
-        ClusterSet::Named(clusters) => clusters.iter().map(Some).map(for_cluster).collect(),
+    match scope.clusters.names() {
+        None => vec![for_cluster(None)],
+        Some(clusters) => clusters.into_iter().map(Some).map(for_cluster).collect(),
     }
 }
 

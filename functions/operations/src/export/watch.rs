@@ -41,6 +41,7 @@ pub(crate) async fn watch(
         mut result,
         to_verify,
         error,
+        ..
     } = report;
     // Emit the backup age metric first, because reading the backups may take all the time that is
     // left.
@@ -84,12 +85,14 @@ async fn stores_to_watch(
     {
         if let Some(points) = all_points.remove(&etcd_cluster) {
             let location = convert_location(&exporter.store.location(&etcd_cluster));
+            let is_parked = scope.clusters.is_parked(&etcd_cluster.cluster);
             stores.insert(
                 etcd_cluster,
                 StoreToWatch {
                     location,
                     store,
                     points,
+                    is_parked,
                 },
             );
         }

@@ -115,7 +115,7 @@ fn render_list(result: &ListResult, session: &CliSession) -> Screen {
     let mut screen = match status::render_headline(etcd_clusters, copies, warnings) {
         Some(screen) => screen,
         None if recovery_points.is_empty() => {
-            let mut screen = status::render_not_found(warnings);
+            let mut screen = status::render_nothing_found(warnings, &result.left_out);
             screen.warn(
                 warnings
                     .iter()
@@ -164,6 +164,7 @@ fn render_list(result: &ListResult, session: &CliSession) -> Screen {
             current.flag(field!(restore.limit), limit_for_all),
         );
     }
+    status::add_left_out(&mut screen, &result.left_out);
     screen.warn(warnings);
     add_next_step(&mut screen, result, session);
     screen

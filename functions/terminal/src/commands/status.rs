@@ -8,6 +8,7 @@ use etcd_backup_contract::console::Event;
 use etcd_backup_contract::copy::CopyStatus;
 use etcd_backup_contract::diagnosis::{group_by_diagnosis, shared_headline};
 use etcd_backup_contract::fields::flag;
+use etcd_backup_contract::left_out::{self, LeftOutCluster};
 use etcd_backup_contract::status::{self, EtcdClusterStatus, Need};
 use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, WarningType};
@@ -147,7 +148,7 @@ async fn fetch_status(
 fn render_status(status: &status::Status, session: &CliSession) -> Screen {
     let headline = render_headline(&status.etcd_clusters, &status.copies, &status.warnings);
     let Some(mut screen) = headline else {
-        return render_not_found(&status.warnings);
+        return render_nothing_found(&status.warnings, &status.left_out);
     };
     if !status.etcd_clusters.is_empty() {
         screen.table(
@@ -162,6 +163,7 @@ fn render_status(status: &status::Status, session: &CliSession) -> Screen {
         );
     }
     copies::add_table(&mut screen, &status.copies, status.at);
+    add_left_out(&mut screen, &status.left_out);
     if session.options.verbose {
         add_all_steps(&mut screen, status, &session.related.current);
     } else {
@@ -175,7 +177,8 @@ fn status_row(state: &EtcdClusterStatus, now: Timestamp) -> [String; 6] {
         |time: Option<Timestamp>| time.map_or("none".to_owned(), |time| age_string(time, now));
     let problem = match state.need {
         // The VOLUMES column already shows lost volumes.
-        Need::Restore | Need::Rejoin | Need::Nothing => "",
+        Need::Restore | Need::Rejoin => "",
+        Need::Nothing if state.finding.is_none() => "",
         _ => state.diagnosis().label(),
     };
     [
@@ -261,13 +264,28 @@ fn not_found_warning(warnings: &[Warning]) -> Option<&Warning> {
         .find(|warning| warning.kind == WarningType::NotFound)
 }
 
+fn render_not_found(warning: &Warning) -> Screen {
+    Screen::new(HeadlineTone::Bad, text!["Not found: ", &warning.message])
+}
+
 /// Renders the output for when no etcd cluster is found.
-pub(super) fn render_not_found(warnings: &[Warning]) -> Screen {
-    let default_message = "Nothing is backed up: this account and region have no etcd volumes or recovery \
-                  points. Check --region and --profile";
-    match not_found_warning(warnings) {
-        Some(warning) => Screen::new(HeadlineTone::Bad, text!["Not found: ", &warning.message]),
-        None => Screen::new(HeadlineTone::Bad, default_message),
+pub(super) fn render_nothing_found(warnings: &[Warning], left_out: &[LeftOutCluster]) -> Screen {
+    let mut screen = match not_found_warning(warnings) {
+        Some(warning) => render_not_found(warning),
+        None if left_out.is_empty() => Screen::new(
+            HeadlineTone::Bad,
+            "Nothing is backed up: this account and region have no etcd volumes or recovery \
+             points. Check --region and --profile",
+        ),
+        None => Screen::new(HeadlineTone::Bad, "Every cluster is left out."),
+    };
+    add_left_out(&mut screen, left_out);
+    screen
+}
+
+pub(super) fn add_left_out(screen: &mut Screen, left_out: &[LeftOutCluster]) {
+    if let Some(sentence) = left_out::sentence(left_out) {
+        screen.paragraph(sentence);
     }
 }
 
@@ -280,18 +298,18 @@ pub(super) fn render_headline(
     if all.is_empty() && copied.is_empty() {
         return None;
     }
-    let Some(most_urgent) = all.first().filter(|first| first.need.requires_action()) else {
-        if not_found_warning(warnings).is_some() {
-            return Some(render_not_found(warnings));
+    if !all.iter().any(|state| state.need.requires_action()) {
+        if let Some(warning) = not_found_warning(warnings) {
+            return Some(render_not_found(warning));
         }
         return copies::render_headline(copied, all).or_else(|| Some(render_no_action_needed(all)));
-    };
+    }
     let more = match clusters_with_need(all, Need::requires_action).len() - 1 {
         0 => String::new(),
         1 => " 1 more cluster needs attention.".to_owned(),
         more => format!(" {more} more clusters need attention."),
     };
-    let tone = if most_urgent.need.is_urgent() {
+    let tone = if all.iter().any(|state| state.need.is_urgent()) {
         HeadlineTone::Bad
     } else {
         HeadlineTone::Attention

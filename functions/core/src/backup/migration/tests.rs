@@ -60,7 +60,7 @@ fn legacy_snapshots() -> Vec<Snapshot> {
 
 fn all_clusters() -> Scope {
     Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     }
 }

@@ -80,6 +80,7 @@ fn only_two_metrics_are_published_per_cluster() {
         backlog: 5,
         age: Some(SignedDuration::from_secs(6)),
         verified_age: Some(SignedDuration::from_secs(7)),
+        has_complete_point: true,
         skew_ms: Some(8),
     };
     let per_cluster = [

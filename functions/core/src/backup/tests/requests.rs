@@ -8,7 +8,7 @@ impl BackupRunRequest {
     /// Creates a scheduled request for all clusters, with pruning.
     pub(crate) fn scheduled(time: &str) -> Self {
         let scope = Scope {
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             etcd_cluster: None,
         };
         let trigger = BackupTrigger::Schedule(time.parse().expect("a time"));
@@ -34,7 +34,7 @@ impl BackupRunRequest {
         let names = names
             .iter()
             .map(|name| Cluster::parse(name).expect("a cluster"));
-        self.scope.clusters = ClusterSet::Named(names.collect());
+        self.scope.clusters = ClusterSet::listed(names.collect());
         self
     }
 

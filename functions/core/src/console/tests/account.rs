@@ -124,7 +124,7 @@ impl DashboardFixture {
         let event = serde_json::from_value(event.clone()).expect("an event");
         let request = restore::RestoreOperation::from_event(
             event,
-            &ClusterSet::All,
+            &ClusterSet::ALL,
             RestoreId::new(now(), 0x1a2b_3c4d),
         );
         let Ok(
@@ -139,7 +139,7 @@ impl DashboardFixture {
             ..restore::RestoreObservation::default()
         };
         let settings = RestoreSettings {
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             max_skew: SignedDuration::from_secs(5),
             foreign: ForeignSnapshots::Off,
             required_tags: Tags::new(),
@@ -162,7 +162,7 @@ fn settings() -> BackupSettings {
 
 fn all_clusters() -> Scope {
     Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     }
 }

@@ -82,7 +82,7 @@ impl Regions {
                 required_tags: Tags::new(),
                 is_verified: true,
             },
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             volumes: MEMBERS.map(Volume::for_member).into(),
             originals: Vec::new(),
             copies: Vec::new(),
@@ -148,6 +148,16 @@ impl Regions {
             .len()
             .saturating_sub(SOURCE_POINTS * MEMBERS.len());
         self.originals.drain(..expired);
+    }
+
+    /// Replaces the source's volumes and snapshots with those of another simulation.
+    pub(crate) fn mirror(&mut self, volumes: Vec<Volume>, snapshots: Vec<Snapshot>) {
+        for snapshot in &snapshots {
+            if let Some(verdict) = snapshot.tags.get(tags::VERIFIED) {
+                self.contents.insert(snapshot.id.clone(), verdict.clone());
+            }
+        }
+        (self.volumes, self.originals, self.is_backed_up) = (volumes, snapshots, false);
     }
 
     pub(crate) fn standby(&self) -> Ec2Listing {
@@ -258,7 +268,7 @@ impl Regions {
             unreadable: Vec::new(),
         };
         let settings = VerifySettings {
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             policy: VerifyPolicy::All,
         };
         let plan = verify::plan(&observed, &VerifyRequest::Sweep, &settings, self.now);

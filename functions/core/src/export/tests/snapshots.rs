@@ -20,7 +20,7 @@ use crate::model::snapshot_selection::tests::select_without_blocks;
 
 fn parse_event(event: &Value) -> Result<ExportInvocation, Text> {
     let event: Event = serde_json::from_value(event.clone()).map_err(|error| error.to_string())?;
-    ExportInvocation::from_event(&event, &ClusterSet::All)
+    ExportInvocation::from_event(&event, &ClusterSet::ALL)
 }
 
 fn selected_members(event: &Value, snapshots: Vec<Snapshot>) -> Result<Vec<String>, Refusal> {

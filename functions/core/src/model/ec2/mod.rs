@@ -7,6 +7,7 @@ pub(crate) mod fields;
 pub mod ids;
 pub mod node_state;
 pub(crate) mod outcomes;
+pub mod patterns;
 pub mod recorded_volume;
 pub mod required_tags;
 pub mod scope;

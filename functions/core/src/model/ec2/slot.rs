@@ -96,6 +96,11 @@ impl SlotInterval {
         SignedDuration::from_secs(self.seconds)
     }
 
+    /// Returns the age above which the newest recovery point is overdue.
+    pub(crate) fn max_point_age(self) -> SignedDuration {
+        self.length() * 3
+    }
+
     /// Returns the slot that contains the scheduled time.
     #[must_use]
     pub fn slot(self, scheduled: Timestamp) -> Slot {

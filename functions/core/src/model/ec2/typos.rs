@@ -7,7 +7,7 @@ use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::text;
 
 use super::ids::EtcdClusterId;
-use super::scope::{ClusterSet, Scope};
+use super::scope::Scope;
 
 /// The maximum number of substituted, missing, extra or transposed letters.
 const MAX_EDIT_DISTANCE: usize = 2;
@@ -55,7 +55,7 @@ pub(crate) fn suggest_names(scope: &Scope, existing: &BTreeSet<EtcdClusterId>) -
 /// Returns advice to retry with the candidate's names. Sets only the fields that `scope` specifies.
 fn correction(scope: &Scope, candidate: &EtcdClusterId) -> Text {
     let mut event = Event::default();
-    if matches!(scope.clusters, ClusterSet::Named(_)) {
+    if scope.clusters.names().is_some() {
         event.cluster = Some(candidate.cluster.to_string());
     }
     if scope.etcd_cluster.is_some() {
@@ -68,7 +68,7 @@ fn correction(scope: &Scope, candidate: &EtcdClusterId) -> Text {
 /// name differs too much.
 fn scope_distance(scope: &Scope, candidate: &EtcdClusterId) -> Option<usize> {
     let mut edits = 0;
-    if let ClusterSet::Named(typed_names) = &scope.clusters {
+    if let Some(typed_names) = scope.clusters.names() {
         let cluster = normalize(candidate.cluster.as_str());
         edits += typed_names
             .iter()

@@ -5,14 +5,14 @@ use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::warning::{Warning, WarningType};
 
 use super::ids::{Cluster, EtcdClusterId, MemberRef};
-use super::scope::{ClusterSet, Scope};
+use super::scope::Scope;
 
 impl Scope {
     /// Creates a warning for this scope. Sets the cluster if the scope has exactly one.
     pub fn warning(&self, kind: WarningType, message: impl Into<Text>) -> Warning {
-        let single_cluster = match &self.clusters {
-            ClusterSet::Named(names) if names.len() == 1 => names.first().map(ToString::to_string),
-            ClusterSet::Named(_) | ClusterSet::All => None,
+        let single_cluster = match self.clusters.names() {
+            Some(names) if names.len() == 1 => names.first().map(ToString::to_string),
+            _ => None,
         };
         let etcd_cluster = self.etcd_cluster.as_ref().map(ToString::to_string);
         Warning {

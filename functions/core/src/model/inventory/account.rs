@@ -12,7 +12,6 @@ use super::missing::is_recent;
 use super::state::{EtcdClusterListing, EtcdClusterState, InventoryContext, PointViews};
 use super::untrusted::UntrustedSnapshots;
 use crate::model::ec2::ids::EtcdClusterId;
-use crate::model::ec2::scope::ClusterSet;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
@@ -152,7 +151,7 @@ impl<'a> AccountInventory<'a> {
             signals: self.signals,
             records: &self.records,
             remains,
-            names_clusters: matches!(self.scope.clusters, ClusterSet::Named(_)),
+            names_clusters: self.scope.clusters.names().is_some(),
             slot,
         };
 

@@ -11,6 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::copies::CopyInventory;
 use super::ignored::NotFoundHints;
+use super::left_out::left_out_clusters;
 use super::listing::Ec2Listing;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
@@ -103,6 +104,7 @@ pub fn list_points(listing: Ec2Listing, options: ListOptions<'_>, now: Timestamp
         recovery_points,
         etcd_clusters: Vec::new(),
         copies,
+        left_out: left_out_clusters(&volumes, scope),
         suggestion: None,
         suggests_copies: false,
         warnings,

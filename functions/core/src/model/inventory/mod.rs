@@ -32,6 +32,7 @@ pub(crate) mod state;
 // Recovery point listing and pruning.
 mod blank_volumes;
 pub mod copies;
+pub(crate) mod left_out;
 pub mod list;
 pub mod prune;
 mod stopped;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
 use crate::model::snapshot::ManagedSnapshot;
@@ -18,6 +18,8 @@ pub(crate) struct UntrustedSnapshots {
     pub unmigrated: Vec<UntrustedSnapshot>,
     /// The other untrusted snapshots that may belong to an etcd cluster in scope.
     pub in_scope: Vec<UntrustedSnapshot>,
+    /// The clusters of those snapshots, where that is known.
+    pub clusters: BTreeSet<Cluster>,
     /// The [digests](etcd_cluster_digest) of the etcd clusters with possibly tampered snapshots or
     /// a partly migrated point.
     pruning_paused: BTreeSet<String>,
@@ -43,7 +45,12 @@ impl UntrustedSnapshots {
             if let Some(digest) = &snapshot.etcd_cluster_digest {
                 classified.pruning_paused.insert(digest.clone());
             }
-            if may_be_in_scope(&snapshot, &by_digest, scope) {
+            let named = named_etcd_clusters(&snapshot, &by_digest);
+            let owner = named.iter().find(|id| scope.contains(id));
+            classified
+                .clusters
+                .extend(owner.map(|id| id.cluster.clone()));
+            if owner.is_some() || named.is_empty() {
                 classified.in_scope.push(snapshot);
             }
         }
@@ -74,22 +81,18 @@ fn etcd_clusters_by_digest(trusted: &[ManagedSnapshot]) -> BTreeMap<String, &Etc
         .collect()
 }
 
-/// Returns whether the snapshot belongs to an etcd cluster in scope, or its etcd cluster cannot be
-/// identified. Checks the description as well as the tags, because the tags may have been changed.
-fn may_be_in_scope(
-    snapshot: &UntrustedSnapshot,
-    by_digest: &BTreeMap<String, &EtcdClusterId>,
-    scope: &Scope,
-) -> bool {
+/// Returns the etcd clusters that the snapshot's description and its tags name, in that order. They
+/// differ if the tags were changed.
+fn named_etcd_clusters<'a>(
+    snapshot: &'a UntrustedSnapshot,
+    by_digest: &BTreeMap<String, &'a EtcdClusterId>,
+) -> Vec<&'a EtcdClusterId> {
     let digest = snapshot.etcd_cluster_digest.as_ref();
     let by_description = digest.and_then(|digest| by_digest.get(digest).copied());
-    match (by_description, &snapshot.etcd_cluster) {
-        (None, None) => true,
-        (Some(named), None) | (None, Some(named)) => scope.contains(named),
-        (Some(by_description), Some(by_tags)) => {
-            scope.contains(by_description) || scope.contains(by_tags)
-        }
-    }
+    by_description
+        .into_iter()
+        .chain(&snapshot.etcd_cluster)
+        .collect()
 }
 
 /// Returns the etcd clusters with a recovery point in which only some version 0.1 snapshots have

@@ -21,6 +21,7 @@ use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::volume::Volume;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::copies::CopyInventory;
+use crate::model::inventory::left_out::left_out_clusters;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::snapshot_listing::SnapshotListing;
 use crate::model::inventory::state::EtcdClusterState;
@@ -103,7 +104,7 @@ pub fn select(
     // in the event must not have that effect, so build the inventory from `CLUSTERS`, and use the
     // event's scope only to filter the result.
     let configured_scope = Scope {
-        clusters: configured.clone(),
+        clusters: configured.nameable(),
         etcd_cluster: None,
     };
     let mut states = AccountInventory::new(
@@ -121,6 +122,7 @@ pub fn select(
     let mut to_check: BTreeMap<Cluster, Vec<EtcdClusterId>> = BTreeMap::new();
     let mut report = Report {
         unchecked: dry_run_limitations(),
+        left_out: left_out_clusters(&listing.volumes, scope),
         warnings: listing.parse_warnings.clone(),
         ..Report::default()
     };

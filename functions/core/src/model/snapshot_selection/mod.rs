@@ -63,7 +63,7 @@ impl ListedSnapshots {
                 etcd_clusters.insert(trusted.member_ref.etcd_cluster.clone());
             }
         }
-        if let ClusterSet::Named(clusters) = &scope.clusters
+        if let Some(clusters) = scope.clusters.names()
             && let Some(name) = &scope.etcd_cluster
         {
             for cluster in clusters {

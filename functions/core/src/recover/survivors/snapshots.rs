@@ -28,7 +28,7 @@ pub(crate) fn plan_snapshots(
     now: Timestamp,
 ) -> Vec<PlannedSnapshot> {
     let scope = Scope {
-        clusters: clusters.clone(),
+        clusters: clusters.nameable(),
         etcd_cluster: None,
     };
     let backup_run = BackupRun {

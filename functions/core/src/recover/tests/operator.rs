@@ -21,7 +21,7 @@ type ActionSelector<'a> =
 
 pub(super) fn settings() -> RecoverySettings {
     let restore = RestoreSettings {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         max_skew: SignedDuration::from_secs(5),
         foreign: ForeignSnapshots::Off,
         required_tags: tags::Tags::new(),

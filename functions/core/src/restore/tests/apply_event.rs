@@ -133,7 +133,7 @@ fn snapshots() -> Vec<Snapshot> {
 }
 
 fn parse_event(event: Event) -> Result<RestoreOperation, Text> {
-    RestoreOperation::from_event(event, &ClusterSet::All, restore_id(LATER_ID))
+    RestoreOperation::from_event(event, &ClusterSet::ALL, restore_id(LATER_ID))
 }
 
 fn plan(request: &RestoreRequest) -> Option<RestorePlan> {

@@ -190,7 +190,7 @@ pub(super) fn instance_id(id: &str) -> InstanceId {
 
 pub(super) fn settings() -> RestoreSettings {
     RestoreSettings {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         max_skew: SignedDuration::from_secs(5),
         foreign: ForeignSnapshots::Off,
         required_tags: Tags::new(),
@@ -378,7 +378,7 @@ pub(super) fn plan_restore(
 
 /// Parses a plan's apply event into a request. An event without an ID would get [`LATER_ID`].
 pub(super) fn parse_apply_event(plan: &RestorePlan) -> RestoreRequest {
-    match RestoreOperation::from_event(plan.apply.clone(), &ClusterSet::All, restore_id(LATER_ID)) {
+    match RestoreOperation::from_event(plan.apply.clone(), &ClusterSet::ALL, restore_id(LATER_ID)) {
         Ok(RestoreOperation::Apply(request)) => request,
         other => panic!("{other:?}"),
     }

@@ -8,7 +8,7 @@ use crate::model::raft::verdict::Verdict;
 
 fn all_clusters() -> Scope {
     Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     }
 }
@@ -138,7 +138,7 @@ fn only_managed_snapshots_in_scope_are_listed() {
     let result = run_list(
         &all,
         &Scope {
-            clusters: ClusterSet::Named([other].into()),
+            clusters: ClusterSet::listed([other].into()),
             ..all_clusters()
         },
         10,

@@ -19,7 +19,7 @@ fn plan_digest_and_client_token_are_unchanged() {
     });
     let event = serde_json::from_value(event).unwrap();
     let Ok(RestoreOperation::Plan(request)) =
-        RestoreOperation::from_event(event, &ClusterSet::All, id())
+        RestoreOperation::from_event(event, &ClusterSet::ALL, id())
     else {
         panic!("the event should be a valid plan request");
     };

@@ -7,7 +7,7 @@ use super::*;
 use crate::model::volume_plan::overrides::VolumeOverrides;
 
 fn parse_event(event: Value) -> Result<RestoreOperation, Text> {
-    parse_for_clusters(event, &ClusterSet::All)
+    parse_for_clusters(event, &ClusterSet::ALL)
 }
 
 /// Parses an event for these clusters. A new plan gets the ID [`LATER_ID`].
@@ -268,7 +268,7 @@ fn apply_without_plan_suggests_planning_first() {
 #[test]
 fn mode_defaults_to_list_or_plan() {
     let everything = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     assert_eq!(
@@ -293,7 +293,7 @@ fn mode_defaults_to_list_or_plan() {
     );
     let main = main_etcd_cluster();
     let main = Scope {
-        clusters: ClusterSet::Named([main.cluster].into()),
+        clusters: ClusterSet::ALL.only([main.cluster]),
         etcd_cluster: Some(main.name),
     };
     assert_eq!(
@@ -437,7 +437,8 @@ fn undo_volumes_are_parsed() {
 
 #[test]
 fn unconfigured_cluster_is_rejected_in_every_mode() {
-    let other = ClusterSet::Named([Cluster::parse("other.example.com").expect("a cluster")].into());
+    let other =
+        ClusterSet::listed([Cluster::parse("other.example.com").expect("a cluster")].into());
     let by_snapshot = json!({"cluster": "k8s.example.com", "snapshot": "snap-1"});
     for event in [
         base_event("list"),

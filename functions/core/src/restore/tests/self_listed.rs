@@ -37,7 +37,7 @@ fn one_snapshot_leads_to_whole_point_if_quorum_is_lost() {
                 panic!("expected a plan event: {suggestion:?}");
             };
             let Ok(RestoreOperation::Plan(request)) =
-                RestoreOperation::from_event(event.clone(), &ClusterSet::All, id())
+                RestoreOperation::from_event(event.clone(), &ClusterSet::ALL, id())
             else {
                 panic!("expected a valid event: {event}");
             };

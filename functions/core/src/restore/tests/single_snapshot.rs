@@ -423,7 +423,7 @@ fn copied_and_incomplete_snapshots_are_identified_by_tags() {
 #[test]
 fn snapshot_of_unconfigured_cluster_is_refused() {
     let clusters =
-        ClusterSet::Named([Cluster::parse("other.example.com").expect("a cluster")].into());
+        ClusterSet::listed([Cluster::parse("other.example.com").expect("a cluster")].into());
     let request = snapshot_request(&format!("snap-a-{SLOT}"), SnapshotIdentity::default());
     let refusal = plan(
         &observation(Vec::new(), snapshots()),

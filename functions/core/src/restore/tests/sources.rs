@@ -394,7 +394,7 @@ fn plan_for_untagged_snapshots_without_names_is_applied() {
         ..Event::default()
     };
     let Ok(RestoreOperation::Plan(request)) =
-        RestoreOperation::from_event(event, &ClusterSet::All, id())
+        RestoreOperation::from_event(event, &ClusterSet::ALL, id())
     else {
         panic!("expected a plan request");
     };

@@ -65,7 +65,7 @@ fn with_checks(
 
 fn assess_listing(observed: &Ec2Listing) -> Assessment {
     let scope = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     assess(
@@ -373,7 +373,7 @@ fn nodes_stay_stopped_until_sibling_is_restored() {
         ..with_stopped_members(&MEMBERS)
     };
     let only_main = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: EtcdCluster::parse("main").ok(),
     };
     let settings = BackupSettings::from_retention("keep-last=5");

@@ -34,7 +34,7 @@ fn assess_at(volumes: Vec<Volume>, snapshots: Vec<Snapshot>, now: &str) -> Asses
         ..Ec2Listing::default()
     };
     let scope = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     let now: Timestamp = now.parse().expect("a time");
@@ -408,7 +408,7 @@ fn too_many_required_tags_is_member_problem() {
         ..Ec2Listing::default()
     };
     let scope = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     let settings = BackupSettings {

@@ -73,7 +73,7 @@ fn follow_up_query_covers_only_managed_snapshots() {
     };
     let cluster = Cluster::parse("k8s.example.com").expect("a name");
     let scope = Scope {
-        clusters: ClusterSet::Named([cluster].into()),
+        clusters: ClusterSet::ALL.only([cluster]),
         etcd_cluster: None,
     };
     assert_eq!(

@@ -39,13 +39,13 @@ pub(super) fn id(text: &str) -> SnapshotId {
 /// Returns settings that cover all clusters with the given policy.
 pub(super) fn settings_with_policy(policy: VerifyPolicy) -> VerifySettings {
     VerifySettings {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         policy,
     }
 }
 
 pub(super) fn settings_for_cluster(name: &str) -> VerifySettings {
-    let clusters = ClusterSet::Named([Cluster::parse(name).expect("a cluster")].into());
+    let clusters = ClusterSet::listed([Cluster::parse(name).expect("a cluster")].into());
     VerifySettings {
         clusters,
         ..settings_with_policy(VerifyPolicy::All)

@@ -17,7 +17,7 @@ use crate::model::fixtures::main_etcd_cluster;
 
 fn accept(event: Value) -> Result<VerifyRequest, Text> {
     let event: Event = serde_json::from_value(event).map_err(|error| error.to_string())?;
-    VerifyRequest::from_event(&event, &ClusterSet::All, Timestamp::UNIX_EPOCH)
+    VerifyRequest::from_event(&event, &ClusterSet::ALL, Timestamp::UNIX_EPOCH)
 }
 
 #[test]
@@ -183,12 +183,11 @@ fn unrelated_notification_is_rejected() {
 #[test]
 fn request_determines_listing_scope() {
     let settings = settings_for_cluster("k8s.example.com");
-    let scope = |etcd_cluster| {
-        SnapshotQuery::Tagged(Scope {
-            clusters: settings.clusters.clone(),
-            etcd_cluster,
-        })
+    let everything = Scope {
+        clusters: settings.clusters.clone(),
+        etcd_cluster: None,
     };
+    let main = Scope::from(&main_etcd_cluster());
     for (request, expected) in [
         (
             VerifyRequest::Snapshot {
@@ -197,8 +196,8 @@ fn request_determines_listing_scope() {
             },
             SnapshotQuery::Snapshots([id("snap-1")].into()),
         ),
-        (latest_request(), scope(Some(main_etcd_cluster().name))),
-        (VerifyRequest::Sweep, scope(None)),
+        (latest_request(), SnapshotQuery::Tagged(main)),
+        (VerifyRequest::Sweep, SnapshotQuery::Tagged(everything)),
     ] {
         assert_eq!(request.initial_query(&settings), expected);
         let off = VerifySettings {
@@ -215,7 +214,7 @@ fn request_determines_listing_scope() {
         );
     }
     let everything = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     assert_eq!(

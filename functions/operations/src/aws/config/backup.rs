@@ -7,9 +7,10 @@ use etcd_backup_core::model::point::retention::RetentionPolicy;
 use etcd_backup_core::model::settings::BackupSettings;
 
 use super::reader::{
-    ConfigReader, EnvConfig, InvalidConfiguration, ON_OFF, SharedConfig, TagConfig, parse_period,
-    parse_positive_int,
+    ConfigReader, EnvConfig, InvalidConfiguration, ON_OFF, SharedConfig, TagConfig, parse_keyword,
+    parse_period, parse_positive_int,
 };
+use super::verify::VERIFY_MODES;
 
 /// Upper bound for `MAX_PRUNE`.
 const MAX_PRUNE_LIMIT: u32 = 1_000_000;
@@ -21,10 +22,10 @@ const MAX_REFILL_RATE: u32 = 1000;
 /// The configuration of `backup`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BackupConfig {
-    /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
+    /// The settings common to all functions.
     pub shared: SharedConfig,
     /// Settings from `RETENTION`, `PRUNE`, `SLOT`, `MAX_PRUNE`, `MAX_SKEW`, `SNAPSHOT_TAGS`,
-    /// `COPY_LABELS` and `COPY_FROM_REGION`.
+    /// `COPY_LABELS`, `COPY_FROM_REGION` and `VERIFY`.
     pub settings: BackupSettings,
     /// The rate limit for snapshot calls, from `SNAPSHOT_RATE`.
     pub snapshot_rate: CallRate,
@@ -89,10 +90,14 @@ impl BackupConfig {
             required_tags,
             copy_labels,
         } = tagging?;
+        let interval = period?;
+        // An invalid value is left for `verify` to report, and must not stop the backups.
+        let verify = parse_keyword(&reader.raw_value(variable::VERIFY), VERIFY_MODES).ok();
         let settings = BackupSettings {
             policy: policy?,
             prune: prune?,
-            interval: period?,
+            interval,
+            verification_lag: verify.and_then(|policy| policy(interval).lag()),
             max_prune: max_prune?,
             max_skew: max_skew?,
             required_tags,
@@ -153,7 +158,7 @@ mod tests {
     #[test]
     fn empty_environment_gives_documented_defaults() {
         let config = read_config(&[]).unwrap();
-        assert_eq!(config.shared.clusters, ClusterSet::All);
+        assert_eq!(config.shared.clusters, ClusterSet::ALL);
         let policy = RetentionPolicy::parse(
             "keep-last=3,keep-hourly=24,keep-daily=7,keep-weekly=4,keep-monthly=12",
         );
@@ -247,7 +252,7 @@ mod tests {
         ])
         .unwrap();
         let names = ["a.example.com", "b.example.com"].map(|name| Cluster::parse(name).unwrap());
-        assert_eq!(config.shared.clusters, ClusterSet::Named(names.into()));
+        assert_eq!(config.shared.clusters, ClusterSet::listed(names.into()));
         assert_eq!(
             Some(config.settings.interval),
             SlotInterval::new(SignedDuration::from_mins(30))

@@ -22,7 +22,7 @@ const OWN_REGION: &str = "AWS_REGION";
 /// The configuration of `copy`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CopyConfig {
-    /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
+    /// The settings common to all functions.
     pub shared: SharedConfig,
     /// What to copy and to keep.
     pub settings: CopySettings,

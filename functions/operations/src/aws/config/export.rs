@@ -16,7 +16,7 @@ const EXPORT_MODES: &[(&str, ExportPolicy)] = &[
 /// The configuration of `export`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExportConfig {
-    /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
+    /// The settings common to all functions.
     pub shared: SharedConfig,
     /// Settings from `CLUSTERS` and `EXPORT`.
     pub settings: ExportSettings,

@@ -2,14 +2,15 @@
 //! stack parameter does not block backups or restores.
 
 use etcd_backup_contract::variable::{
-    COPY_LABELS, COPY_RETENTION, MAX_PRUNE, PRUNE, RETENTION, SNAPSHOT_LOCKS, SNAPSHOT_TAGS,
-    VOLUME_TAGS,
+    COPY_LABELS, COPY_RETENTION, EXCLUDE_CLUSTERS, MAX_PRUNE, PARKED_CLUSTERS, PRUNE, RETENTION,
+    SNAPSHOT_LOCKS, SNAPSHOT_TAGS, VOLUME_TAGS,
 };
+use etcd_backup_core::model::ec2::patterns::{ClusterPatterns, salvage_valid_patterns};
 use etcd_backup_core::model::ec2::required_tags;
 
 use super::reader::{EnvConfig, InvalidConfiguration};
 
-/// Returns whether the variable only affects pruning or extra tags.
+/// Returns whether the variable only affects pruning or extra tags, or has cluster patterns.
 #[must_use]
 pub fn is_non_essential(name: &str) -> bool {
     let variables = [
@@ -21,6 +22,8 @@ pub fn is_non_essential(name: &str) -> bool {
         SNAPSHOT_TAGS,
         VOLUME_TAGS,
         COPY_LABELS,
+        EXCLUDE_CLUSTERS,
+        PARKED_CLUSTERS,
     ];
     variables.iter().any(|variable| variable.name == name)
 }
@@ -35,7 +38,7 @@ pub struct LenientConfig<C> {
 
 impl<C: EnvConfig> LenientConfig<C> {
     /// Reads the configuration, using defaults for invalid variables that `may_ignore` accepts. A
-    /// tag list keeps its valid tags. If any other variable is invalid, returns an error that lists
+    /// list of tags or patterns keeps its valid ones. If any other variable is invalid, returns an error that lists
     /// all invalid variables.
     pub fn read(
         lookup: impl Fn(&str) -> Option<String>,
@@ -63,6 +66,11 @@ impl<C: EnvConfig> LenientConfig<C> {
                 lookup(name)
             } else if name == SNAPSHOT_TAGS.name || name == VOLUME_TAGS.name {
                 lookup(name).map(|tags| required_tags::salvage_valid_tags(&tags))
+            } else if name == EXCLUDE_CLUSTERS.name {
+                lookup(name)
+                    .map(|it| salvage_valid_patterns(&it, ClusterPatterns::parse_exclusions))
+            } else if name == PARKED_CLUSTERS.name {
+                lookup(name).map(|it| salvage_valid_patterns(&it, ClusterPatterns::parse))
             } else {
                 None
             }

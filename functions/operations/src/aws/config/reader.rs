@@ -6,6 +6,7 @@ use std::fmt::{Debug, Display};
 use etcd_backup_contract::error::InvalidInput;
 use etcd_backup_contract::variable::{self, EnvVariable};
 use etcd_backup_core::model::ec2::ids::Cluster;
+use etcd_backup_core::model::ec2::patterns::ClusterPatterns;
 use etcd_backup_core::model::ec2::required_tags;
 use etcd_backup_core::model::ec2::scope::ClusterSet;
 use etcd_backup_core::model::ec2::slot::SlotInterval;
@@ -24,7 +25,7 @@ pub trait EnvConfig: Debug + Sized {
 /// The settings common to all functions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SharedConfig {
-    /// The clusters to operate on, from `CLUSTERS`.
+    /// The clusters to operate on, from `CLUSTERS`, `EXCLUDE_CLUSTERS` and `PARKED_CLUSTERS`.
     pub clusters: ClusterSet,
     /// The maximum number of concurrent AWS calls, from `CONCURRENCY`.
     pub concurrency: u32,
@@ -35,6 +36,8 @@ pub struct SharedConfig {
 impl EnvConfig for SharedConfig {
     const VARIABLES: &[EnvVariable] = &[
         variable::CLUSTERS,
+        variable::EXCLUDE_CLUSTERS,
+        variable::PARKED_CLUSTERS,
         variable::CONCURRENCY,
         variable::EVENT_BUS,
     ];
@@ -104,13 +107,18 @@ impl<F: Fn(&str) -> Option<String>> ConfigReader<F> {
     /// Reads the settings common to all functions. Returns `None` if any is invalid.
     pub(super) fn shared(&mut self) -> Option<SharedConfig> {
         let clusters = self.value(variable::CLUSTERS, parse_clusters);
+        let excluded =
+            ClusterPatterns::parse_exclusions(&self.raw_value(variable::EXCLUDE_CLUSTERS));
+        let excluded = self.check(variable::EXCLUDE_CLUSTERS.name, excluded);
+        let parked = ClusterPatterns::parse(&self.raw_value(variable::PARKED_CLUSTERS));
+        let parked = self.check(variable::PARKED_CLUSTERS.name, parked);
         let concurrency = self.value(variable::CONCURRENCY, |text| {
             parse_positive_int(text, MAX_CONCURRENCY)
         });
         let event_bus = parse_event_bus(self.raw_value(variable::EVENT_BUS));
         let event_bus = self.check(variable::EVENT_BUS.name, event_bus);
         Some(SharedConfig {
-            clusters: clusters?,
+            clusters: clusters?.with_excluded(excluded?).with_parked(parked?),
             concurrency: concurrency?,
             event_bus: event_bus?,
         })
@@ -212,7 +220,10 @@ impl<F: Fn(&str) -> Option<String>> ConfigReader<F> {
 }
 
 /// Looks up `text` in a table of keywords and their values.
-fn parse_keyword<T: Copy>(text: &str, keywords: &[(&str, T)]) -> Result<T, InvalidInput> {
+pub(super) fn parse_keyword<T: Copy>(
+    text: &str,
+    keywords: &[(&str, T)],
+) -> Result<T, InvalidInput> {
     if let Some((_, value)) = keywords.iter().find(|(word, _)| *word == text) {
         return Ok(*value);
     }
@@ -228,12 +239,12 @@ pub(super) const ON_OFF: &[(&str, bool)] = &[("on", true), ("off", false)];
 
 fn parse_clusters(text: &str) -> Result<ClusterSet, InvalidInput> {
     if text == "*" {
-        return Ok(ClusterSet::All);
+        return Ok(ClusterSet::ALL);
     }
     let names = text.split(',').map(|name| Cluster::parse(name.trim()));
     let names: Result<BTreeSet<Cluster>, _> = names.collect();
     names
-        .map(ClusterSet::Named)
+        .map(ClusterSet::listed)
         .map_err(|error| format!("{error}; use `*` or comma-separated names").into())
 }
 

@@ -31,7 +31,7 @@ impl AllowedModes {
 /// The configuration of `restore`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestoreConfig {
-    /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
+    /// The settings common to all functions.
     pub shared: SharedConfig,
     /// Settings from `CLUSTERS`, `MAX_SKEW`, `FOREIGN_SNAPSHOTS`, `VOLUME_TAGS` and `COPY_LABELS`.
     pub settings: RestoreSettings,

@@ -9,7 +9,7 @@ use super::reader::{ConfigReader, EnvConfig, InvalidConfiguration, SharedConfig,
 /// The configuration of `verify`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifyConfig {
-    /// Settings from `CLUSTERS`, `CONCURRENCY` and `EVENT_BUS`.
+    /// The settings common to all functions.
     pub shared: SharedConfig,
     /// Settings from `CLUSTERS`, `VERIFY` and `SLOT`.
     pub settings: VerifySettings,

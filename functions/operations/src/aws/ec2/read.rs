@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use aws_sdk_ec2::types::{Filter, Snapshot as SdkSnapshot, Tag};
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_core::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId, Zone};
-use etcd_backup_core::model::ec2::scope::{ClusterSet, Scope};
+use etcd_backup_core::model::ec2::scope::Scope;
 use etcd_backup_core::model::ec2::slot::Slot;
 use etcd_backup_core::model::ec2::tags;
 use etcd_backup_core::model::ec2::volume::Volume;
@@ -524,14 +524,14 @@ fn cluster_tag_filter(cluster: &Cluster) -> Filter {
 /// Returns a filter for the scope's clusters, or no filter if the scope covers all clusters or too
 /// many to list.
 fn scope_cluster_filters(scope: &Scope) -> Vec<Filter> {
-    match &scope.clusters {
-        ClusterSet::Named(names) if names.len() <= MAX_FILTER_VALUES => {
+    match scope.clusters.names() {
+        Some(names) if (1..=MAX_FILTER_VALUES).contains(&names.len()) => {
             vec![filter(
                 &format!("tag:{}", tags::SNAPSHOT_CLUSTER),
                 names.iter().map(ToString::to_string),
             )]
         }
-        ClusterSet::Named(_) | ClusterSet::All => Vec::new(),
+        _ => Vec::new(),
     }
 }
 

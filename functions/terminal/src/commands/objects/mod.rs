@@ -365,9 +365,8 @@ impl CliSession {
             let config = self.load_config("objects", PruneOverride::Off).await?;
             aws = Some(objects::ObjectsService::new(config, self.sdk().await?));
         }
-        let clusters = aws
-            .as_ref()
-            .map_or(&ClusterSet::All, |aws| &aws.config.clusters);
+        let all = ClusterSet::ALL;
+        let clusters = aws.as_ref().map_or(&all, |aws| &aws.config.clusters);
         let query =
             ObjectsQuery::from_event(event, clusters, files).map_err(OperationError::invalid)?;
         Ok((query, aws))

@@ -10,6 +10,8 @@ mod volume;
 
 use etcd_backup_contract::advice::Remedy;
 use etcd_backup_contract::{text, variable};
+use etcd_backup_core::model::ec2::ids::Cluster;
+use etcd_backup_core::model::ec2::patterns::ClusterPatterns;
 use etcd_backup_core::model::trial::{self, TrialResources};
 use etcd_backup_operations::aws::clients::SdkConfig;
 use etcd_backup_operations::aws::ec2::Ec2Client;
@@ -116,7 +118,9 @@ impl<'a> PreparedTrial<'a> {
     ) -> Result<Self, OperationError> {
         let ec2 = connect_ec2(sdk).await?;
         let functions = LambdaClient::new(sdk);
-        let TrialExecutor { is_stack, method } = select_executor(&functions, prefix).await;
+        let cluster = trial::cluster_name(time::now(), fastrand::u16(..));
+        let TrialExecutor { is_stack, method } =
+            select_executor(&functions, prefix, &cluster).await;
         if (options.export || options.email || options.needs_stack) && !is_stack {
             let reason = format!(
                 "--invoke, --with-export and --with-mail need the stack. This trial would run \
@@ -147,7 +151,7 @@ impl<'a> PreparedTrial<'a> {
         };
         Ok(Self {
             account,
-            cluster: trial::cluster_name(time::now(), fastrand::u16(..)),
+            cluster,
             method,
             options,
         })
@@ -190,9 +194,20 @@ struct TrialExecutor {
     method: String,
 }
 
-/// Selects the stack if it is deployed and covers all clusters, and otherwise this process.
-async fn select_executor(functions: &LambdaClient, prefix: &str) -> TrialExecutor {
+/// Selects the stack if it is deployed and covers the trial's cluster, and otherwise this process.
+async fn select_executor(functions: &LambdaClient, prefix: &str, cluster: &str) -> TrialExecutor {
+    let is_excluded = |patterns: &String| {
+        let patterns = ClusterPatterns::parse_exclusions(patterns).unwrap_or_default();
+        Cluster::parse(cluster).is_ok_and(|cluster| patterns.matches(&cluster))
+    };
     let fallback_reason = match functions.environment(&format!("{prefix}-backup")).await {
+        Ok(Some(settings))
+            if settings
+                .get(variable::EXCLUDE_CLUSTERS.name)
+                .is_some_and(is_excluded) =>
+        {
+            format!("{prefix} excludes {cluster}")
+        }
         Ok(Some(settings)) => match settings.get(variable::CLUSTERS.name) {
             Some(clusters) if clusters != "*" => {
                 format!("{prefix} is limited to the clusters {clusters}")

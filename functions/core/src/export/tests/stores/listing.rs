@@ -49,7 +49,7 @@ fn backups_and_points_are_listed_newest_first() {
         ..ListedSnapshots::default()
     };
     let scope = Scope {
-        clusters: ClusterSet::All,
+        clusters: ClusterSet::ALL,
         etcd_cluster: None,
     };
     let result = list(

@@ -29,6 +29,7 @@ fn watch_stores<const N: usize>(
                 location: StoreAddress::default(),
                 store,
                 points,
+                is_parked: false,
             },
         )
     });

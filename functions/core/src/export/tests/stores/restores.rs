@@ -175,7 +175,7 @@ fn apply_refuses_changed_or_expired_plan() {
     let Ok(ExportInvocation::Apply {
         request,
         plan: plan_id,
-    }) = ExportInvocation::from_event(&apply, &ClusterSet::All)
+    }) = ExportInvocation::from_event(&apply, &ClusterSet::ALL)
     else {
         panic!("{apply:?}")
     };
@@ -243,7 +243,7 @@ fn unknown_etcd_manager_version_requires_override() {
         .expect("JSON")
         .expect("an event");
     let Ok(ExportInvocation::Restore(allowed)) =
-        ExportInvocation::from_event(&event, &ClusterSet::All)
+        ExportInvocation::from_event(&event, &ClusterSet::ALL)
     else {
         panic!("{event}")
     };
@@ -264,7 +264,7 @@ fn unknown_etcd_manager_version_requires_override() {
     let Ok(ExportInvocation::Apply {
         request,
         plan: plan_id,
-    }) = ExportInvocation::from_event(&apply, &ClusterSet::All)
+    }) = ExportInvocation::from_event(&apply, &ClusterSet::ALL)
     else {
         panic!("{apply}")
     };

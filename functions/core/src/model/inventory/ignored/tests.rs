@@ -243,9 +243,9 @@ fn mistyped_name_gets_corrected_event_fields() {
         (Some("other.example.com"), Some("main"), None),
         (Some("k8s.example.com"), Some("main"), None),
     ] {
-        let named = |name| ClusterSet::Named([Cluster::parse(name).expect("a cluster")].into());
+        let named = |name| ClusterSet::listed([Cluster::parse(name).expect("a cluster")].into());
         let scope = Scope {
-            clusters: cluster.map_or(ClusterSet::All, named),
+            clusters: cluster.map_or(ClusterSet::ALL, named),
             etcd_cluster: etcd_cluster
                 .map(|name| EtcdCluster::parse(name).expect("an etcd cluster")),
         };

@@ -34,7 +34,7 @@ fn run_selection(
     inspect: impl Fn(&SnapshotId) -> ReadCacheEntry,
 ) -> Result<ReadSelection, Refusal> {
     loop {
-        let uninspected = match select_snapshots(observed, selector, &ClusterSet::All, cache) {
+        let uninspected = match select_snapshots(observed, selector, &ClusterSet::ALL, cache) {
             Ok(selection) => return Ok(selection),
             Err(SelectionError::Refused(refusal)) => return Err(refusal),
             Err(SelectionError::NeedsInspection(uninspected)) => uninspected,

@@ -220,7 +220,7 @@ impl ClusterLifecycle {
         self.log(format!("a restore of {etcd} is abandoned"));
         let event = restore::Event {
             replace: Some(true),
-            ..etcd_cluster(CLUSTER, etcd).event(Mode::Plan)
+            ..etcd_cluster(self.sim.aws.cluster.as_str(), etcd).event(Mode::Plan)
         };
         let first = self.plan(event).unwrap().members.remove(0);
         self.sim

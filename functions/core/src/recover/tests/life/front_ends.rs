@@ -77,6 +77,7 @@ impl ClusterLifecycle {
             let alone = Assessment {
                 etcd_clusters: vec![details],
                 copies: Vec::new(),
+                left_out: Vec::new(),
                 warnings: Vec::new(),
             };
             if !shows_advice(&console::render_overview(&viewer, &alone), &headline, first) {

@@ -32,7 +32,7 @@ use crate::verify::{
 };
 
 pub(super) const ALL_CLUSTERS: Scope = Scope {
-    clusters: ClusterSet::All,
+    clusters: ClusterSet::ALL,
     etcd_cluster: None,
 };
 
@@ -125,7 +125,7 @@ impl ClusterLifecycle {
     ) -> LifecycleResult {
         if event.accept_deletion == Some(true) {
             let deleted =
-                backup::BackupRunRequest::parse_accept_deletion(event, &ClusterSet::All).unwrap();
+                backup::BackupRunRequest::parse_accept_deletion(event, &ClusterSet::ALL).unwrap();
             let planned = backup::deletion::plan(self.listing(), &deleted, self.sim.now);
             let (acceptance, _) = planned.map_err(|refusal| refusal.message.to_string())?;
             self.record_acceptance(&acceptance);
@@ -133,14 +133,14 @@ impl ClusterLifecycle {
         }
         if event.accept_data == Some(true) {
             let replaced =
-                backup::BackupRunRequest::parse_accept_data(event, &ClusterSet::All).unwrap();
+                backup::BackupRunRequest::parse_accept_data(event, &ClusterSet::ALL).unwrap();
             let planned = backup::new_data::plan(self.listing(), &replaced, self.sim.now);
             let (acceptance, _) = planned.map_err(|refusal| refusal.message.to_string())?;
             self.record_acceptance(&acceptance);
             return Ok(());
         }
         let id = format!("by-hand-{}", self.sim.now.as_second());
-        let request = backup::BackupRunRequest::from_event(event, &id, &ClusterSet::All)
+        let request = backup::BackupRunRequest::from_event(event, &id, &ClusterSet::ALL)
             .map_err(|reason| reason.to_string())?;
         self.back_up(&request);
         Ok(())
@@ -229,7 +229,7 @@ impl ClusterLifecycle {
             unreadable: Vec::new(),
         };
         let settings = verify::VerifySettings {
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             policy,
         };
         let plan = verify::plan(&observed, request, &settings, sim.now);
@@ -255,7 +255,7 @@ impl ClusterLifecycle {
     pub(super) fn plan(&self, event: restore::Event) -> Result<RestorePlan, Refusal> {
         let now = self.sim.now;
         let accepted =
-            restore::RestoreOperation::from_event(event, &ClusterSet::All, RestoreId::new(now, 0));
+            restore::RestoreOperation::from_event(event, &ClusterSet::ALL, RestoreId::new(now, 0));
         let Ok(restore::RestoreOperation::Plan(request)) = accepted else {
             return Err(Refusal::invalid(format!(
                 "expected a plan request: {accepted:?}"

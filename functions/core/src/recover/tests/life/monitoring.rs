@@ -32,7 +32,7 @@ impl ClusterLifecycle {
     pub(super) fn readiness(&self, scope: &Scope) -> [Report; 2] {
         let selection = select(
             &self.listing(),
-            &ClusterSet::All,
+            &ClusterSet::ALL,
             scope,
             self.period,
             self.sim.now,

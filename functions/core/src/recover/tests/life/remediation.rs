@@ -161,7 +161,7 @@ impl ClusterLifecycle {
                 }
                 Request::Verify(event) => {
                     let request =
-                        verify::VerifyRequest::from_event(event, &ClusterSet::All, self.sim.now)
+                        verify::VerifyRequest::from_event(event, &ClusterSet::ALL, self.sim.now)
                             .unwrap();
                     self.verify(&request, verify::VerifyPolicy::Off)
                 }

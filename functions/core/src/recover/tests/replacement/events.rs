@@ -11,7 +11,7 @@ use crate::recover::function::{PlanConfirmation, RecoverEventOptions};
 fn parse(event: Value) -> Option<RecoverEventOptions> {
     let event = serde_json::from_value(event).unwrap();
     let now: Timestamp = "2026-11-24T00:00:00Z".parse().unwrap();
-    RecoverEventOptions::from_event(&event, &ClusterSet::All, true, now).ok()
+    RecoverEventOptions::from_event(&event, &ClusterSet::ALL, true, now).ok()
 }
 
 #[test]

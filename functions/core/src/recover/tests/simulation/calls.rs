@@ -65,7 +65,11 @@ impl RecoverySimulation {
         }
         let is_earlier = |id: &&VolumeId| id.as_str().ends_with(&format!("new-{member_ref}"));
         let earlier = self.disks.keys().filter(is_earlier).count();
-        let id = format!("vol-{}{member_ref}", "new-".repeat(earlier + 1));
+        let id = format!(
+            "vol-{}{}{member_ref}",
+            self.id_prefix(),
+            "new-".repeat(earlier + 1)
+        );
         let volume = Volume {
             state: VolumeState::Creating,
             created: self.now,
@@ -139,7 +143,8 @@ impl RecoverySimulation {
 
     fn take_snapshot(&mut self, new: &CreateSnapshotParams) {
         self.temp_snapshots_created += usize::from(new.tags.contains_key(tags::TEMP_SNAPSHOT));
-        let id = SnapshotId::parse(&format!("snap-{}", self.snapshot_contents.len())).unwrap();
+        let id = format!("snap-{}{}", self.id_prefix(), self.snapshot_contents.len());
+        let id = SnapshotId::parse(&id).unwrap();
         self.snapshot_contents
             .insert(id.clone(), self.disks[&new.volume].clone());
         self.aws.snapshots.push(Snapshot {

@@ -179,10 +179,19 @@ impl RecoverySimulation {
         sim
     }
 
+    /// Begins the IDs of a cluster with another name, so that one listing can have several clusters.
+    pub(super) fn id_prefix(&self) -> String {
+        match self.aws.cluster.as_str() {
+            CLUSTER => String::new(),
+            other => format!("{other}-"),
+        }
+    }
+
     pub(super) fn add_group(&mut self, member: &str) {
-        let name = format!("{member}.masters.{CLUSTER}");
+        let cluster = self.aws.cluster.to_string();
+        let name = format!("{member}.masters.{cluster}");
         let tags = [
-            (tags::CLUSTER, CLUSTER),
+            (tags::CLUSTER, cluster.as_str()),
             (tags::ROLE_MASTER, tags::ROLE_VALUE),
         ];
         self.aws
@@ -206,13 +215,13 @@ impl RecoverySimulation {
 
     /// Builds a volume as kops would create it, with an ID like `vol-<generation>-main-a`.
     pub(super) fn kops_volume(&self, generation: &str, etcd: &str, member: &str) -> Volume {
-        let id = etcd_cluster(CLUSTER, etcd);
-        let mut volume =
-            Volume::for_member(member).with_id(&format!("vol-{generation}-{etcd}-{member}"));
+        let id = etcd_cluster(self.aws.cluster.as_str(), etcd);
+        let volume_id = format!("vol-{}{generation}-{etcd}-{member}", self.id_prefix());
+        let mut volume = Volume::for_member(member).with_id(&volume_id);
         volume.state = VolumeState::Available;
         volume.tags = Tags::from([
             (tags::NAME.to_owned(), id.volume_name(member)),
-            (tags::CLUSTER.to_owned(), CLUSTER.to_owned()),
+            (tags::CLUSTER.to_owned(), id.cluster.to_string()),
             (
                 id.etcd_key(),
                 format!("{member}/{}", self.members.join(",")),

@@ -146,7 +146,13 @@ impl RecoverySimulation {
             .iter()
             .filter(|node| node.zone == zone)
             .count();
-        let id = InstanceId::parse(&format!("i-{}{}", zone_member(&zone), earlier + 1)).unwrap();
+        let id = format!(
+            "i-{}{}{}",
+            self.id_prefix(),
+            zone_member(&zone),
+            earlier + 1
+        );
+        let id = InstanceId::parse(&id).unwrap();
         self.aws.nodes.push(Instance {
             id: id.clone(),
             zone,

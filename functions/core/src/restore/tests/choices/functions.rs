@@ -78,13 +78,13 @@ fn settings() -> RestoreSettings {
 }
 
 fn parse(event: &Event) -> JointOperation {
-    JointOperation::from_event(event, &ClusterSet::All, &RestoreId::new(now(), 0))
+    JointOperation::from_event(event, &ClusterSet::ALL, &RestoreId::new(now(), 0))
         .unwrap_or_else(|reason| panic!("{event} is invalid: {reason:?}"))
 }
 
 /// Panics unless the request's function would accept it.
 fn validate(request: &Request) {
-    let all = &ClusterSet::All;
+    let all = &ClusterSet::ALL;
     let result = match request {
         Request::Restore(event) => {
             parse(event);
@@ -284,10 +284,10 @@ impl Account {
             unreadable: Vec::new(),
         };
         let settings = verify::VerifySettings {
-            clusters: ClusterSet::All,
+            clusters: ClusterSet::ALL,
             policy: VerifyPolicy::Off,
         };
-        let request = VerifyRequest::from_event(event, &ClusterSet::All, now()).expect("a request");
+        let request = VerifyRequest::from_event(event, &ClusterSet::ALL, now()).expect("a request");
         let Ok(VerifyPlan::Inspect(plan)) = verify::plan(&observed, &request, &settings, now())
         else {
             panic!("`verify` should accept {event}");

@@ -28,7 +28,7 @@ impl ClusterLifecycle {
     /// does not change it.
     pub(super) fn required_action(&self, etcd: &str) -> Need {
         let [unnamed, named] = [None, Some(CLUSTER)].map(|cluster| {
-            let scope = ClusterSet::All.narrow(cluster, Some(etcd)).unwrap();
+            let scope = ClusterSet::ALL.narrow(cluster, Some(etcd)).unwrap();
             assess(&self.listing(), &scope, &settings(), self.sim.now).etcd_clusters[0]
                 .health
                 .need

@@ -118,7 +118,7 @@ fn slow_events_page_omits_kops_advice_while_main_lost() {
     let mut lifecycle = ClusterLifecycle::with_members(3, &["main", "events"]);
     lifecycle.fail_members(MemberFault::GroupDeleted, &["a", "b", "c"]);
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
-    let events = ClusterSet::All.narrow(None, Some("events")).unwrap();
+    let events = ClusterSet::ALL.narrow(None, Some("events")).unwrap();
     assert_eq!(lifecycle.scoped_assessment(&events).warnings, []);
 }
 
@@ -219,7 +219,7 @@ fn slow_events_only_status_waits_for_lost_main() {
     let mut lifecycle = ClusterLifecycle::with_members(3, MAIN_AND_EVENTS);
     lifecycle.inject_fault(MemberFault::VolumeLost, "events", "a");
     lifecycle.fail_members(MemberFault::VolumeLost, &["a", "b"]);
-    let scope = ClusterSet::All.narrow(None, Some("events")).unwrap();
+    let scope = ClusterSet::ALL.narrow(None, Some("events")).unwrap();
     let alone = status::assess(&lifecycle.listing(), &scope, &settings(), lifecycle.sim.now);
     let [events] = &alone.etcd_clusters[..] else {
         panic!("{alone:?}")

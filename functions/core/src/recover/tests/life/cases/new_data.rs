@@ -185,7 +185,7 @@ fn slow_acceptance_warns_about_second_replacement() {
     let warnings = |lifecycle: &ClusterLifecycle| {
         let subject = crate::backup::BackupRunRequest::parse_accept_data(
             &accept_data_event(),
-            &ClusterSet::All,
+            &ClusterSet::ALL,
         )
         .unwrap();
         let (_, response) =

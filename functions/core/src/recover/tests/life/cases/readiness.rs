@@ -18,7 +18,7 @@ const HOUR: i64 = 3600;
 impl ClusterLifecycle {
     #[track_caller]
     fn assert_skipped(&self, reason: SkipReason) {
-        let named = ClusterSet::All.narrow(Some(CLUSTER), None).unwrap();
+        let named = ClusterSet::ALL.narrow(Some(CLUSTER), None).unwrap();
         for report in [self.readiness(&ALL_CLUSTERS), self.readiness(&named)].concat() {
             assert_eq!(report.problems, []);
             assert_eq!(

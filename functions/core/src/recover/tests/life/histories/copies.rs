@@ -55,7 +55,7 @@ impl History {
         };
         let request = CopyRequest {
             is_manual,
-            ..CopyRequest::scheduled(&ClusterSet::All)
+            ..CopyRequest::scheduled(&ClusterSet::ALL)
         };
         copy::plan(observed, &request, &settings(), self.life.sim.now)
     }

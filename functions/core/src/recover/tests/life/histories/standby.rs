@@ -146,7 +146,7 @@ impl History {
         let (life, now) = (&self.life, self.life.sim.now);
         let selection = readiness::select(
             &life.listing(),
-            &ClusterSet::All,
+            &ClusterSet::ALL,
             &ALL_CLUSTERS,
             life.period,
             now,

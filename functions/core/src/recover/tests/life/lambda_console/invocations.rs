@@ -28,7 +28,7 @@ impl ClusterLifecycle {
     ) -> Result<Reply, Refusal> {
         let now = self.sim.now;
         let operation =
-            JointOperation::from_event(event, &ClusterSet::All, &RestoreId::new(now, 0));
+            JointOperation::from_event(event, &ClusterSet::ALL, &RestoreId::new(now, 0));
         let result = match operation.expect("a suggested event should be valid") {
             JointOperation::List(request) => {
                 let list = self.list(&request);
@@ -103,7 +103,7 @@ impl ClusterLifecycle {
         let mut own = event.clone();
         own.source_region
             .take_if(|region| Some(region.as_str()) == self.region);
-        let request = VerifyRequest::from_event(&own, &ClusterSet::All, self.sim.now)
+        let request = VerifyRequest::from_event(&own, &ClusterSet::ALL, self.sim.now)
             .expect("a suggested event should be valid");
         let response = self
             .write_verdicts(&request, VerifyPolicy::Off)

@@ -65,6 +65,7 @@ pub(super) fn alarms(
                 *value = value[1].take();
             }
         }
+        properties["Condition"] = resource["Condition"].clone();
         alarms.push(AlarmDefinition(without_metric_math(properties)));
     }
     alarms
@@ -91,6 +92,11 @@ fn without_prefix(name: &Value) -> &str {
 impl AlarmDefinition {
     pub(super) fn name(&self) -> &str {
         without_prefix(&self.0["AlarmName"])
+    }
+
+    pub(super) fn is_in_default_stack(&self) -> bool {
+        let condition = self.0["Condition"].as_str();
+        matches!(condition, None | Some("ExpectsBackups" | "IsVerifyEnabled"))
     }
 
     /// Returns the times at which the alarm enters the ALARM state, if it is created at `from`.

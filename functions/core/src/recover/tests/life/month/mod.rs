@@ -1,6 +1,7 @@
 //! Tests the emails that the stack's alarms send over a simulated month.
 
 mod cloudwatch;
+mod several_clusters;
 mod stack;
 mod standby;
 
@@ -51,12 +52,12 @@ fn slow_healthy_stack_sends_no_email() {
     ] {
         let mut stack = SimulatedStack::new(slot, verify);
         let created = stack.now();
-        stack.run_hours(stack.lifecycle.period.length().as_hours().max(2));
+        stack.run_hours(stack.period.length().as_hours().max(2));
         let backed_up = stack.now();
         stack.run_hours(HOURS_PER_MONTH / 2);
         for member in ["a", "b", "c"] {
-            stack.lifecycle.replace_node(member);
-            stack.lifecycle.settle();
+            stack.first().lifecycle.replace_node(member);
+            stack.first().lifecycle.settle();
         }
         stack.run_hours(HOURS_PER_MONTH / 2);
         assert_eq!(
@@ -83,7 +84,7 @@ fn slow_each_stack_fault_sends_email() {
         (StackFault::DailyChecksCrash, "recover-check-failed", 24),
     ] {
         let mut stack = healthy.clone();
-        stack.faults.insert(fault);
+        stack.first().faults.insert(fault);
         assert_fires(alarm, hours, stack);
     }
 }
@@ -95,7 +96,7 @@ fn slow_each_cluster_fault_sends_email_despite_abandoned_restore() {
     for (slot, hours) in [("1h", 9), ("24h", 5 * 24)] {
         let mut healthy = running_stack(slot, "3h");
         healthy.run_hours(48);
-        healthy.lifecycle.abandon_restore("main");
+        healthy.first().lifecycle.abandon_restore("main");
         for (fault, minority_alarm, majority_alarm) in [
             (VolumeLost, "members-missing", "quorum-lost"),
             (DatabaseDamaged, "members-not-working", "quorum-lost"),
@@ -112,13 +113,13 @@ fn slow_each_cluster_fault_sends_email_despite_abandoned_restore() {
             ),
         ] {
             let mut stack = healthy.clone();
-            stack.lifecycle.inject_fault(fault, "main", "a");
+            stack.first().lifecycle.inject_fault(fault, "main", "a");
             assert_fires(minority_alarm, hours, stack.clone());
-            stack.lifecycle.inject_fault(fault, "main", "b");
+            stack.first().lifecycle.inject_fault(fault, "main", "b");
             assert_fires(majority_alarm, hours, stack);
         }
         assert_fires("not-ready", 31, healthy.clone());
-        healthy.lifecycle.wipe_data("main");
+        healthy.first().lifecycle.wipe_data("main");
         assert_fires("data-replaced", hours, healthy);
     }
 }
@@ -126,9 +127,9 @@ fn slow_each_cluster_fault_sends_email_despite_abandoned_restore() {
 #[test]
 fn slow_fault_detected_daily_sends_one_email() {
     let mut stack = running_stack("1h", "daily");
-    stack.faults.insert(StackFault::StoreBackupsUnsound);
+    stack.first().faults.insert(StackFault::StoreBackupsUnsound);
     // Only the `recover` readiness check detects this.
-    for launch in stack.lifecycle.sim.aws.launches.values_mut() {
+    for launch in stack.first().lifecycle.sim.aws.launches.values_mut() {
         *launch = LaunchCapability::TemplateMissing;
     }
     let once = ["not-ready", "store-backup-unsound"].map(|alarm| (alarm.to_owned(), 1));
@@ -138,7 +139,7 @@ fn slow_fault_detected_daily_sends_one_email() {
 #[test]
 fn slow_unsupported_snapshots_send_only_one_email() {
     let mut stack = running_stack("1h", "daily");
-    for disk in stack.lifecycle.sim.disks.values_mut() {
+    for disk in stack.first().lifecycle.sim.disks.values_mut() {
         disk.verdict = Verdict::Unsupported;
     }
     assert_eq!(emails_within(7 * 24, &mut stack)["snapshot-unsupported"], 1);

@@ -16,8 +16,8 @@ use crate::recover::tests::life::functions::settings;
 use crate::status;
 
 /// A standby stack that names its cluster, and has no `Store`.
-struct Standby {
-    regions: Regions,
+pub(super) struct Standby {
+    pub regions: Regions,
     interval: &'static str,
     metrics: MetricSeries,
     /// The errors and warnings of `copy`, as the dashboard shows them.
@@ -25,9 +25,9 @@ struct Standby {
 }
 
 impl Standby {
-    fn new(interval: &'static str) -> Self {
+    pub(super) fn new(interval: &'static str) -> Self {
         let mut regions = Regions::new(interval);
-        regions.clusters = ClusterSet::Named([main_etcd_cluster().cluster].into());
+        regions.clusters = ClusterSet::listed([main_etcd_cluster().cluster].into());
         Self {
             regions,
             interval,
@@ -44,7 +44,12 @@ impl Standby {
     /// Runs the stack, and returns the alarms that fire after its first hour.
     fn alarms_within(&mut self, hours: i64) -> Vec<String> {
         let from = self.regions.now.as_second() + cloudwatch::HOUR;
-        for quarter in 0..hours * 4 {
+        self.run_hours(hours);
+        self.alarms_since(from)
+    }
+
+    pub(super) fn run_hours(&mut self, hours: i64) {
+        for _ in 0..hours * 4 {
             let (plan, report) = self.regions.run_quarter_hour();
             for (metric, value) in plan.metrics() {
                 self.publish(metric.to_string(), value);
@@ -59,10 +64,14 @@ impl Standby {
             // The scenarios confirm that these are published in a standby.
             self.publish(Metric::RecoveryPointAge.to_string(), 0.0);
             self.publish(Metric::QuorumsLost.to_string(), 0.0);
-            if quarter % (24 * 4) == 9 * 4 {
+            let time_of_day = self.regions.now.as_second() % cloudwatch::DAY;
+            if time_of_day / (cloudwatch::HOUR / 4) == 9 * 4 {
                 self.run_other_functions();
             }
         }
+    }
+
+    pub(super) fn alarms_since(&self, from: i64) -> Vec<String> {
         let until = self.regions.now.as_second();
         let mut alarms = cloudwatch::alarms("1h", "all", Some(self.interval));
         alarms.retain(|alarm| !alarm.name().starts_with("store-"));
