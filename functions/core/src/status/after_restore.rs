@@ -30,8 +30,7 @@ use crate::model::restores::undone::{
 use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
-/// Returns the steps to add to the report's. There are none while the etcd cluster needs anything
-/// but its nodes, a member or its first backup, or if a recovery has made the volumes.
+/// Returns the last steps of a recent manual restore or undo.
 pub(super) fn closing_steps(
     report: &HealthReport,
     state: &EtcdClusterState<'_>,
@@ -40,14 +39,7 @@ pub(super) fn closing_steps(
     backups: &[ManagedSnapshot],
     now: Timestamp,
 ) -> Vec<Step> {
-    let is_stopped = matches!(report.need, Need::Start | Need::Attach);
-    let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
-    let mut restored = recently_restored(&diagnosis.health.member_list, now);
-    restored.retain(|(_, volume)| !state.is_from_recovery(&volume.id));
-    let is_blocked = report.lost.is_some()
-        || report.has_fresh_wipe
-        || diagnosis.wait.is_some()
-        || !(is_stopped || is_running);
+    let is_blocked = has_other_problem(report, diagnosis);
     let mut undone = recently_undone(diagnosis.health, now);
     undone.retain(|member| !state.is_from_recovery(&member.withdrawn.id));
     if !undone.is_empty() {
@@ -56,6 +48,9 @@ pub(super) fn closing_steps(
         }
         return undo_steps(report, diagnosis, siblings, now);
     }
+
+    let mut restored = recently_restored(&diagnosis.health.member_list, now);
+    restored.retain(|(_, volume)| !state.is_from_recovery(&volume.id));
     let Some(created) = restored.iter().map(|(_, volume)| volume.created).max() else {
         return Vec::new();
     };
@@ -71,7 +66,6 @@ pub(super) fn closing_steps(
     if is_blocked {
         return Vec::new();
     }
-
     if let Some(other) = siblings.iter().find(|other| lacks_members(other)) {
         let mut steps = vec![wait_step(other)];
         if other.need == Some(Need::Rejoin) {
@@ -80,7 +74,28 @@ pub(super) fn closing_steps(
         }
         return steps;
     }
+    let is_rollback = restored.len() >= quorum(report.member_count);
+    restore_steps(report, diagnosis, siblings, is_rollback, backups, now)
+}
 
+/// Returns whether the etcd cluster needs more than its nodes and its first backup.
+fn has_other_problem(report: &HealthReport, diagnosis: &EtcdClusterDiagnosis<'_>) -> bool {
+    let is_stopped = matches!(report.need, Need::Start | Need::Attach);
+    let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
+    report.lost.is_some()
+        || report.has_fresh_wipe
+        || diagnosis.wait.is_some()
+        || !(is_stopped || is_running)
+}
+
+fn restore_steps(
+    report: &HealthReport,
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    siblings: &[&EtcdClusterDiagnosis<'_>],
+    is_rollback: bool,
+    backups: &[ManagedSnapshot],
+    now: Timestamp,
+) -> Vec<Step> {
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
     let mut steps = Vec::new();
     let mut all: Vec<_> = siblings
@@ -95,7 +110,7 @@ pub(super) fn closing_steps(
         .map(|it| StartedMembers::with_volumes(it, backups))
         .collect();
     steps.push(Step::new(check_etcd(etcdctl, &started)));
-    if restored.len() >= quorum(report.member_count) {
+    if is_rollback {
         steps.push(replace_nodes_step(
             &id.cluster,
             "Replace all nodes, once for all etcd clusters",

@@ -54,7 +54,8 @@ impl Restart {
             &stopped,
             Vec::new(),
         );
-        // A list reads the groups only while a volume is detached.
+        // A list reads the groups only while a volume is detached, so at any other time an empty
+        // listing does not mean that they are gone.
         let lacks_groups =
             !own.detached().is_empty() && !groups.iter().any(|it| it.is_control_plane(cluster));
         if lacks_groups && !local.is_empty() {

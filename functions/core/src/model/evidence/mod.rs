@@ -120,13 +120,17 @@ impl EtcdClusterEvidence<'_> {
     /// Returns whether the restore of another etcd cluster on the same nodes should cover this one.
     /// Only the operator may roll back a rival that still runs.
     pub(crate) fn joins_restore(&self, copies: Option<&CopiedHistory>) -> bool {
-        let keeps_rival = self.runs_rival() && copies.is_none();
+        let keeps_rival = self.runs_rival(None) && copies.is_none();
         self.needs_restore(copies) && !keeps_rival
     }
 
-    /// Returns whether a new etcd that ran for more than a day still has quorum.
-    pub(crate) fn runs_rival(&self) -> bool {
-        self.catalog.lineage.has_intact_rival() && !self.health.needs_recovery()
+    /// Returns whether a new etcd that ran for more than a day still has quorum. An `as_of` from
+    /// before that etcd is the operator's choice against it, and so it does not count then.
+    pub(crate) fn runs_rival(&self, as_of: Option<Timestamp>) -> bool {
+        let lineage = &self.catalog.lineage;
+        lineage.has_intact_rival()
+            && !self.health.needs_recovery()
+            && lineage.branch(as_of).rival().is_some()
     }
 
     /// Returns the members in this region, or else those of the newest copy.

@@ -85,35 +85,38 @@ pub(super) fn has_data(
         .any(|earlier| !volume_cluster_ids(&earlier.volume.id, points).is_disjoint(&cluster_ids))
 }
 
-/// Returns whether the volume was created blank, and had no data when `restored` took its place. An
-/// undo brings back such a volume.
-///
-/// If a peer's volume with the data has come back too, the member may well have joined that peer.
-/// Only a verdict then shows that it has not.
+/// Returns whether an undo has brought back a blank volume. Such a volume had no data when a restore
+/// replaced it. `restored` is a backup of its replacement.
 fn was_left_blank(
     volume: &Volume,
     restored: &ManagedSnapshot,
     member_list: &MemberList<'_>,
     points: &[RecoveryPoint],
 ) -> bool {
-    if !volume.was_created_blank() || restored.volume.source.is_none() {
+    let was_replaced_by_restore = restored.volume.source.is_some();
+    if !volume.was_created_blank() || !was_replaced_by_restore || has_held_data(volume, points) {
         return false;
     }
-    let is_in = |point: &RecoveryPoint, it: &Volume| point.source_volumes().contains(&it.id);
-    let has_had_etcd = points.iter().any(|point| {
-        is_in(point, volume) && point.is_valid() && has_same_etcd_on_all_volumes(point)
-    });
-    let last_backup = points.iter().position(|point| is_in(point, volume));
-    let with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
-    if has_had_etcd || with_data.is_some_and(|point| is_in(point, volume)) {
-        return false;
+    let member = &restored.member_ref.member;
+    if latest_inspected_snapshot(points, member, &volume.id).is_some() {
+        return true;
     }
+    // Without a verdict, the member may have joined a peer whose data has come back too.
     let has_returned_with_data = |(_, peer): &(Member, &Volume)| {
         peer.created <= volume.created && !volume_cluster_ids(&peer.id, points).is_empty()
     };
-    let member = &restored.member_ref.member;
-    latest_inspected_snapshot(points, member, &volume.id).is_some()
-        || !member_list.volumes.iter().any(has_returned_with_data)
+    !member_list.volumes.iter().any(has_returned_with_data)
+}
+
+/// Returns whether any backup shows etcd's data on this volume.
+fn has_held_data(volume: &Volume, points: &[RecoveryPoint]) -> bool {
+    let has_volume = |point: &RecoveryPoint| point.source_volumes().contains(&volume.id);
+    let has_run_etcd = points
+        .iter()
+        .any(|point| has_volume(point) && point.is_valid() && has_same_etcd_on_all_volumes(point));
+    let last_backup = points.iter().position(has_volume);
+    let last_with_data = last_backup.and_then(|index| latest_point_with_data(&points[index..]));
+    has_run_etcd || last_with_data.is_some_and(has_volume)
 }
 
 /// Returns the volumes on which a member runs another etcd than the continuing quorum.

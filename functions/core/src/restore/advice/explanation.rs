@@ -67,14 +67,9 @@ impl PlanAdvice {
         let data_refusal = suggested
             .as_ref()
             .and_then(|it| data_refusal(it, situation, selection, refusals));
-        let is_discouraged = match &suggested {
-            Some(Suggestion::NoRestore(_)) => true,
-            Some(Suggestion::Plan(offer)) => {
-                let region = &offer.event.source_region;
-                region.is_some() && *region != situation.plan_event.source_region
-            }
-            _ => false,
-        };
+        let is_discouraged = suggested
+            .as_ref()
+            .is_some_and(|it| discourages_plan(it, situation));
         let (suggestion, offer) = match suggested {
             Some(Suggestion::Plan(offer)) => {
                 let joining = choice.joining(&offer);
@@ -98,12 +93,9 @@ impl PlanAdvice {
 
         if situation.diagnosis.is_some() {
             highlights.others = others.describe(highlights.state);
-            // Joining only once the nodes have stopped cannot loop with "plan only this one".
-            let waits_for_nodes = !refusals.is_empty()
-                && refusals
-                    .iter()
-                    .all(|it| it.kind == RefusalKind::VolumeAttached);
-            if waits_for_nodes && suggestion.is_none() {
+            // The operator plans again after stopping the nodes, and the others join that plan.
+            // Suggesting it any earlier would loop with "plan only this one".
+            if only_waits_for_nodes(refusals) && suggestion.is_none() {
                 highlights.joining = others.routine_plans();
             }
         }
@@ -132,6 +124,23 @@ impl PlanAdvice {
             zone_correction: None,
         }
     }
+}
+
+/// Returns whether the suggestion is a repair, no restore, or another region's data.
+fn discourages_plan(suggestion: &Suggestion, situation: &Situation<'_>) -> bool {
+    match suggestion {
+        Suggestion::NoRestore(_) => true,
+        Suggestion::Plan(offer) => {
+            let region = &offer.event.source_region;
+            region.is_some() && *region != situation.plan_event.source_region
+        }
+        _ => false,
+    }
+}
+
+fn only_waits_for_nodes(refusals: &[Refusal]) -> bool {
+    let is_attached = |refusal: &Refusal| refusal.kind == RefusalKind::VolumeAttached;
+    !refusals.is_empty() && refusals.iter().all(is_attached)
 }
 
 /// Points to etcd-manager's own backups, which it takes every 15 minutes, if the newest data is old.

@@ -147,9 +147,11 @@ fn untag_others(members: &MemberList<'_>, member: &Member, keep: &[&Volume]) -> 
     Text::join(options, ", or ")
 }
 
-/// Turns an offer into a question if it widens a request for a minority's snapshots to members that
-/// need no restore, and would take along a `replace` that was only meant for that minority. Without
-/// one, the offer itself explains the rollback.
+/// Asks before a request for a minority's snapshots becomes the rollback of all members.
+///
+/// For example, the operator sends member a's snapshot with `replace`, while b and c are healthy. The
+/// offer covers all three, but `replace` was meant only for a. A request without `replace` needs no
+/// question, because its offer explains the rollback.
 pub(super) fn ask_before_widening(
     offer: Offer,
     situation: &Situation<'_>,

@@ -161,7 +161,7 @@ impl OtherEtcdClusters {
             let joins_failover = others.is_copied
                 && (other.needs_restore(copies) || other.has_never_run() || is_undecided);
             let is_lost = other.joins_restore(copies) || joins_failover;
-            if other.runs_rival() && !others.is_copied && copies.is_none() && !is_part {
+            if other.runs_rival(None) && !others.is_copied && copies.is_none() && !is_part {
                 others.rivals.push(id.name.clone());
             }
             let undone_too = choice.late_undo.and_then(|own| {

@@ -216,9 +216,7 @@ fn instead_of_restore(situation: &Situation<'_>, others: &OtherEtcdClusters) -> 
     let is_rollback = request.replace && !request.is_main_implied;
     let restore_other = others.next_plan().filter(|_| !others.has_lost_part);
     let has_lost_other = restore_other.is_some() || others.has_lost_part;
-    // A time from before a new etcd is the operator's choice against it.
-    let branch = situation.catalog().lineage.branch(situation.wanted.as_of());
-    let keeps_rival = situation.evidence.own.runs_rival() && branch.rival().is_some();
+    let keeps_rival = situation.evidence.own.runs_rival(situation.wanted.as_of());
     let needs_restore = situation.needs_restore() && !keeps_rival;
     if !is_rollback && !needs_restore && has_lost_other {
         let name = etcd_clusters_at_start([&diagnosis.health.etcd_cluster.name]);
@@ -276,9 +274,9 @@ pub(super) fn better_data<'a>(
         return None;
     }
     let best = situation.catalog().recommend(&situation.wanted)?;
-    let has_open_question = best.verify.is_some() || best.rival.is_some();
+    let is_provisional = best.verify.is_some() || best.rival.is_some();
     let is_selected = std::ptr::eq(best.entry, selected);
-    if has_open_question
+    if is_provisional
         || !is_selected
         || !restores_as_recommended(&best, refusals, situation, selection)
     {
