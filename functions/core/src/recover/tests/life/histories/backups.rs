@@ -44,6 +44,8 @@ impl History {
     pub(super) fn back_up(&mut self, kind: Backup) {
         self.pass_seconds(HOUR - self.life.sim.now.as_second() % HOUR);
         self.back_up_here(kind);
+        // If this point has made a new etcd old enough, `copy` may prune the earlier data at once.
+        self.accept_verified_by_age();
         self.in_other_region(|other| {
             other.pass_seconds(0);
             if !other.member_volumes().is_empty() {
@@ -103,8 +105,14 @@ impl History {
         (self.life.sim.now.duration_since(last_backup) < MAX_BACKUP_GAP).then_some(())
     }
 
+    pub(super) fn accept_verified_by_age(&mut self) {
+        let mut verified = self.usable_points();
+        verified.retain(|point| point.is_verified);
+        self.accept_by_age(verified);
+    }
+
     /// Accepts the last new etcd that one of these points has held for long enough.
-    pub(super) fn accept_by_age(&mut self, points: Vec<UsablePoint>) {
+    fn accept_by_age(&mut self, points: Vec<UsablePoint>) {
         let (now, etcds) = (self.life.sim.now, self.life.etcds());
         let unaccepted = &self.ledger.kept.unaccepted;
         // Damaged volumes that have returned hold an etcd too, although it writes nothing.

@@ -352,12 +352,14 @@ impl History {
         alarms.any(|alarm| !self.is_about_late_undo(alarm))
     }
 
-    /// Returns whether an alarm names a new etcd's point. If the volumes of a late undo are wiped
-    /// before `verify` reads them, one alarm reports both.
+    /// Returns whether an alarm names a new etcd's point, and asks whether to accept that etcd. If the
+    /// volumes of a late undo are wiped before `verify` reads them, one alarm reports both.
     fn has_alarm_for_new_etcd(&self) -> bool {
+        let accepts_data = |request: &Request| matches!(request, Request::Backup(it) if it.accept_data == Some(true));
         self.life.data_alarms.iter().any(|alarm| {
             let point = self.leftovers.taken.get(&alarm.recovery_point);
             point.is_some_and(|it| self.ledger.kept.unaccepted.contains(&it.last_write))
+                && alarm.message.requests().any(accepts_data)
         })
     }
 

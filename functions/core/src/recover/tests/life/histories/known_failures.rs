@@ -7,9 +7,9 @@ use super::operator::Way;
 use super::replay::{Script, with_standby, without_standby};
 use super::steps::Backup::{Pending, Unverified, Verified};
 use super::steps::Step::{
-    AbandonFailover, Accept, BackUp, Corrupt, DeleteRetiredVolumes, EndOutage, FailBack, FailOver,
-    Lose, LoseTags, MoveDataBack, Recover, Restore, RestoreFromStore, ReturnRetiredVolumes,
-    RunNewEtcd, Secede, StartOnBlankVolumes, ToggleDuplicate, Undo, Wait, Wipe, Write,
+    AbandonFailover, Accept, BackUp, Corrupt, DeleteRetiredVolumes, FailBack, FailOver, Lose,
+    LoseTags, MoveDataBack, Recover, Restore, RestoreFromStore, ReturnRetiredVolumes, RunNewEtcd,
+    Secede, StartOnBlankVolumes, ToggleDuplicate, Undo, Wait, Wipe, Write,
 };
 use super::steps::{Cleanup, Ids, Members, Outage, Recovery, Step};
 use super::violation::Fault;
@@ -135,7 +135,7 @@ const WITHOUT_STANDBY: [(Fault, usize, &[Step]); 10] = [
 ];
 
 /// The same with a standby.
-const WITH_STANDBY: [(Fault, usize, &[Step]); 9] = [
+const WITH_STANDBY: [(Fault, usize, &[Step]); 8] = [
     (
         Fault::NeedlessQuestion,
         1,
@@ -145,13 +145,6 @@ const WITH_STANDBY: [(Fault, usize, &[Step]); 9] = [
             MoveDataBack,
             BackUp(Unverified),
         ],
-    ),
-    // The copy is pruned in the backup that makes the new etcd 30 days old, as documented. The ledger
-    // records that acceptance only afterward.
-    (
-        Fault::PrunedWanted,
-        1,
-        &[FailOver(Outage::Dark), EndOutage, Wipe(Ids::New), Wait(36)],
     ),
     (
         Fault::WrongAnswer,

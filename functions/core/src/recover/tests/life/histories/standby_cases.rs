@@ -354,3 +354,11 @@ fn wipe_after_a_failover_leads_to_an_unverified_point_before_the_copy() {
         ],
     );
 }
+
+#[test]
+fn restored_copy_expires_with_the_backup_that_makes_a_new_etcd_30_days_old() {
+    history(
+        1,
+        &[FailOver(Outage::Dark), EndOutage, Wipe(Ids::New), Wait(36)],
+    );
+}

@@ -237,9 +237,7 @@ impl History {
         self.note_switch(step, &volumes_before, is_recorded);
         self.settle();
         // An undo may have brought back a new etcd that has long been verified.
-        let mut verified = self.usable_points();
-        verified.retain(|point| point.is_verified);
-        self.accept_by_age(verified);
+        self.accept_verified_by_age();
         outcome.is_some()
     }
 

@@ -18,6 +18,8 @@ pub(super) struct Tally {
     /// How many states had a violation that the evidence could not have prevented.
     excused_states: usize,
     excuses: BTreeMap<Undecidable, usize>,
+    /// How many of those states followed the deletion of wanted data.
+    excused_deletions: BTreeMap<Undecidable, usize>,
     /// The first violation in each history that has any.
     pub failures: Vec<(Script, Violation)>,
 }
@@ -28,16 +30,19 @@ impl Tally {
         self.states += 1;
         let found = violations.len();
         for (reason, held) in &history.undecidable {
-            let left = violations.len();
-            violations.retain(|it| {
+            let is_excused = |it: &mut Violation| {
                 let as_of = it.as_of.unwrap_or(history.life.sim.now);
                 // A later incident changes which writes are wanted, but not which were live by then.
                 let is_about_past = it.has_limit && it.kind == Fault::DiscardedWrites;
                 let has_begun = !is_about_past || as_of >= *held.start();
-                !(has_begun && as_of <= *held.end() && reason.excuses(it))
-            });
-            if violations.len() < left {
+                has_begun && as_of <= *held.end() && reason.excuses(it)
+            };
+            let excused: Vec<Violation> = violations.extract_if(.., is_excused).collect();
+            if !excused.is_empty() {
                 *self.excuses.entry(*reason).or_default() += 1;
+            }
+            if excused.iter().any(|it| it.kind == Fault::PrunedWanted) {
+                *self.excused_deletions.entry(*reason).or_default() += 1;
             }
         }
         self.excused_states += usize::from(violations.len() < found);
@@ -60,14 +65,17 @@ impl Tally {
         for (reason, count) in other.excuses {
             *self.excuses.entry(reason).or_default() += count;
         }
+        for (reason, count) in other.excused_deletions {
+            *self.excused_deletions.entry(reason).or_default() += count;
+        }
         self.failures.extend(other.failures);
     }
 
     /// Returns how many states were excused, and for which reasons.
     pub(super) fn describe_excuses(&self) -> String {
         format!(
-            "{} of {} states were excused: {:#?}",
-            self.excused_states, self.states, self.excuses
+            "{} of {} states were excused: {:#?}\nExcused deletions of wanted data: {:#?}",
+            self.excused_states, self.states, self.excuses, self.excused_deletions
         )
     }
 

@@ -74,6 +74,15 @@ pub(super) enum Undecidable {
 }
 
 impl Undecidable {
+    /// These are the exceptions that SEMANTICS.md lists under "Pruning limits".
+    fn excuses_deletion(self, violation: &Violation) -> bool {
+        match self {
+            Self::SameIds | Self::LongOutage | Self::UnrecordedFailover => true,
+            Self::UncopiedSwitch => violation.is_before_backup,
+            _ => false,
+        }
+    }
+
     pub(super) fn excuses(self, violation: &Violation) -> bool {
         use Fault::{
             DiscardedWrites, FalseAlarm, FalseStatus, NeedlessQuestion, NoAlarm, NoUndoAlarm,
@@ -81,6 +90,9 @@ impl Undecidable {
             TwoAnswers, WrongAnswer, WrongPoint,
         };
 
+        if violation.kind == PrunedWanted {
+            return self.excuses_deletion(violation);
+        }
         let is_other_data = matches!(
             violation.kind,
             SilentLoss | SilentUndo | WrongPoint | WrongAnswer | DiscardedWrites
@@ -88,10 +100,7 @@ impl Undecidable {
         let is_false_report = matches!(violation.kind, FalseAlarm | FalseStatus);
         match self {
             Self::SameIds => {
-                let is_missed = matches!(
-                    violation.kind,
-                    SilentVolume | NoAlarm | QuietStatus | PrunedWanted
-                );
+                let is_missed = matches!(violation.kind, SilentVolume | NoAlarm | QuietStatus);
                 is_other_data
                     || is_missed
                     || matches!(violation.kind, FalseStatus | NeedlessQuestion)
@@ -101,25 +110,17 @@ impl Undecidable {
             Self::LongOutage if matches!(violation.kind, NoAlarm | StandbyBehind) => {
                 violation.is_in_standby
             }
-            Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus | PrunedWanted),
+            Self::LongOutage => matches!(violation.kind, WrongPoint | QuietStatus),
             Self::AssumedDeleted => violation.kind == Fault::FalseAge,
             Self::UncopiedSwitch => {
                 let is_unaware = matches!(
                     violation.kind,
-                    StandbyBehind
-                        | SilentVolume
-                        | NeedlessQuestion
-                        | NoAlarm
-                        | NoUndoAlarm
-                        | PrunedWanted
+                    StandbyBehind | SilentVolume | NeedlessQuestion | NoAlarm | NoUndoAlarm
                 );
                 (is_other_data || is_unaware) && violation.is_before_backup
             }
             Self::UnrecordedFailover => {
-                matches!(
-                    violation.kind,
-                    DiscardedWrites | WrongPoint | SilentVolume | PrunedWanted
-                )
+                matches!(violation.kind, DiscardedWrites | WrongPoint | SilentVolume)
             }
             // The other data is still named.
             Self::UncopiedParent => {
