@@ -58,6 +58,21 @@ async fn backup_creates_snapshots_skips_pruning_then_fails() {
 }
 
 #[tokio::test]
+async fn manual_pruning_blames_only_the_invalid_setting() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).single_node();
+    cluster.create(&account).await;
+    let backup = TestFunction::named("backup").account(&account);
+    let backup = backup.env("RETENTION", "keep-last=0").start().await;
+
+    backup.invoke(json!({"prune": true})).await.unwrap_err();
+
+    let log = backup.logs().concat();
+    assert!(log.contains("pauses all pruning"), "{log}");
+    assert!(!log.contains("PRUNE=off"), "{log}");
+}
+
+#[tokio::test]
 async fn other_functions_warn_and_loss_is_still_reported() {
     let account = LocalAws::account();
     let mut cluster = KopsCluster::builder(CLUSTER)

@@ -87,7 +87,12 @@ pub fn plan(
         warnings.extend(locks_warning);
     }
     if request.trigger == BackupTrigger::Manual && request.prune && !settings.prune {
-        let message = "PRUNE=off pauses all pruning: nothing was pruned";
+        let cause = if settings.has_invalid_setting {
+            "an invalid setting"
+        } else {
+            "PRUNE=off"
+        };
+        let message = format!("{cause} pauses all pruning: nothing was pruned");
         warnings.push(Warning::new(WarningType::PruningPaused, message));
     }
     if etcd_clusters.is_empty() && not_found.is_empty() && !settings.is_standby {

@@ -138,7 +138,7 @@ impl RecoveryPoint {
             .iter_mut()
             .filter(|snapshot| snapshot.member_ref.member.as_str() == member)
         {
-            snapshot.verified = Some(verified.to_owned());
+            snapshot.verified = Some(verified.to_owned().into());
         }
         self
     }
@@ -207,6 +207,7 @@ impl BackupSettings {
             max_skew: SignedDuration::from_secs(5),
             required_tags: Tags::new(),
             copy_custom_tags: true,
+            has_invalid_setting: false,
             is_standby: false,
             verification_lag: Some(SignedDuration::ZERO),
         }
@@ -277,7 +278,7 @@ impl ManagedSnapshot {
             tags.insert(tags::KEEP.to_owned(), "true".to_owned());
         }
         if let Some(verified) = &self.verified {
-            tags.insert(tags::VERIFIED.to_owned(), verified.clone());
+            tags.insert(tags::VERIFIED.to_owned(), verified.to_string());
         }
         Snapshot {
             id: self.id.clone(),

@@ -58,11 +58,17 @@ impl ForeignSnapshots {
 
 /// Settings for taking and pruning snapshots. `recover` and `status` also use them.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(
+    clippy::struct_excessive_bools,
+    reason = "each is a setting of its own"
+)]
 pub struct BackupSettings {
     /// `RETENTION`: the retention policy.
     pub policy: RetentionPolicy,
     /// `PRUNE`: whether expired snapshots are deleted.
     pub prune: bool,
+    /// Whether `prune` is off only because an invalid setting was ignored.
+    pub has_invalid_setting: bool,
     /// `SLOT`: the backup interval.
     pub interval: SlotInterval,
     /// `MAX_PRUNE`: the maximum number of deletions per etcd cluster in one run.

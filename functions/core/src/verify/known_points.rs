@@ -226,6 +226,6 @@ fn apply_findings(
     // EC2's list may lag behind, but a snapshot that was read is complete.
     snapshot.state = SnapshotState::Completed;
     if let Some(verified) = inspection.tag_after_reading(findings, now) {
-        snapshot.verified = Some(verified.to_string());
+        snapshot.verified = Some(verified.to_string().into());
     }
 }

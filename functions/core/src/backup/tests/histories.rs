@@ -135,11 +135,12 @@ fn build_snapshots(
         }
     }
     for (snapshot, verdict) in snapshots.iter_mut().zip(spec.verdicts.iter().cycle()) {
-        snapshot.verified = verdict.map(|verdict| match verdict {
+        let tag = verdict.map(|verdict| match verdict {
             "ok" => ok_verdict_tag(snapshot.member_ref.member.as_str(), revision, revision)
                 .replace("cluster=c1", &format!("cluster=c{cluster}")),
             other => other.to_owned(),
         });
+        snapshot.verified = tag.map(Into::into);
     }
     let pinned = spec.pinned.and_then(|n| snapshots.get_mut(n));
     if let Some(snapshot) = pinned {

@@ -132,14 +132,15 @@ impl Regions {
             .with_etcd_state(self.etcd_id, revision);
         point.snapshots.truncate(self.members);
         for snapshot in point.snapshots.iter_mut().filter(|_| !self.can_start) {
-            snapshot.verified.as_mut().unwrap().push_str(" starts=no");
+            let verdict = snapshot.verified.as_deref().unwrap();
+            snapshot.verified = Some(format!("{verdict} starts=no").into());
         }
         point
     }
 
     pub(crate) fn add_point(&mut self, point: &RecoveryPoint) {
         for snapshot in &point.snapshots {
-            let verdict = snapshot.verified.clone().unwrap();
+            let verdict = snapshot.verified.as_deref().unwrap().to_owned();
             self.contents.insert(snapshot.id.clone(), verdict);
         }
         self.originals.extend(point.to_ec2_snapshots());

@@ -168,7 +168,7 @@ fn listed_member(member: &Member, shown: Option<&ManagedSnapshot>) -> ListedMemb
         state: shown.map_or(ListedState::Missing, |snapshot| {
             listed_state(snapshot.state)
         }),
-        verified: shown.and_then(|snapshot| snapshot.verified.clone()),
+        verified: shown.and_then(|snapshot| snapshot.verified.as_deref().map(str::to_owned)),
     }
 }
 

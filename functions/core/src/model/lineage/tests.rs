@@ -182,7 +182,7 @@ fn unknown_values_are_not_compared() {
             .filter_map(|snapshot| snapshot.verified.as_mut())
         {
             let words = verified.split(' ').filter(|pair| !pair.starts_with(key));
-            *verified = words.collect::<Vec<_>>().join(" ");
+            *verified = words.collect::<Vec<_>>().join(" ").into();
         }
         point
     };

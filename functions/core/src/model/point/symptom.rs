@@ -378,7 +378,7 @@ mod tests {
             snapshot.verified = snapshot
                 .verified
                 .take()
-                .map(|tag| tag.replace("cluster=", "cluster=f"));
+                .map(|tag| tag.replace("cluster=", "cluster=f").into());
         }
         let points = [recreated, verified_point(2, [93, 93, 93])];
         let member = Member::parse("b").unwrap();

@@ -10,7 +10,7 @@ use crate::model::ec2::ids::{Member, MemberRef, SnapshotId};
 use crate::model::ec2::recorded_volume::RecordedVolume;
 use crate::model::ec2::slot::Slot;
 use crate::model::raft::RaftPosition;
-use crate::model::raft::verdict::{self, Verdict, VerdictTag};
+use crate::model::raft::verdict::{Verdict, VerdictTag, VerdictValue};
 
 /// A trusted snapshot taken by this tool (see [`crate::model::snapshot::provenance`]). Values
 /// shared by several snapshots are behind an [`Arc`] (see
@@ -38,8 +38,8 @@ pub struct ManagedSnapshot {
     pub archived: bool,
     /// Whether this snapshot pins its recovery point.
     pub pinned: bool,
-    /// The value of the tag that `verify` wrote, see [`crate::model::raft::verdict::VerdictTag`].
-    pub verified: Option<String>,
+    /// The value of the tag that `verify` wrote.
+    pub verified: Option<VerdictValue>,
     /// The ID of the invocation that took the snapshot. For a scheduled copy, the original's ID.
     pub request: String,
     /// Whether the backup request confirmed that members were removed intentionally.
@@ -72,10 +72,12 @@ impl ManagedSnapshot {
         }
     }
 
-    /// Returns whether the verdict is [outdated](verdict::is_outdated), so that the snapshot must
+    /// Returns whether the verdict is [outdated](VerdictValue::is_outdated), so that the snapshot must
     /// be verified again.
     pub(crate) fn has_outdated_verdict(&self) -> bool {
-        self.verified.as_deref().is_some_and(verdict::is_outdated)
+        self.verified
+            .as_ref()
+            .is_some_and(VerdictValue::is_outdated)
     }
 
     /// Returns whether `verify` has yet to read the snapshot, or must read it again.
@@ -93,7 +95,7 @@ impl ManagedSnapshot {
     pub fn position(&self) -> Option<RaftPosition> {
         let verification = self.verification()?;
         if verification.verdict.is_restorable() {
-            verification.position
+            verification.position.clone()
         } else {
             None
         }
@@ -117,8 +119,7 @@ impl ManagedSnapshot {
         VerdictTag::parse_for_display(self.verified.as_deref()?)
     }
 
-    /// Parses the tag that `verify` wrote.
-    fn verification(&self) -> Option<VerdictTag> {
-        VerdictTag::parse(self.verified.as_deref()?)
+    fn verification(&self) -> Option<&VerdictTag> {
+        self.verified.as_ref()?.verdict()
     }
 }

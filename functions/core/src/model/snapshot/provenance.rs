@@ -307,7 +307,7 @@ fn parse_managed(
         state_message: snapshot.state_message.clone(),
         started: snapshot.started,
         pinned: tags::is_pinned(&snapshot.tags),
-        verified: snapshot.tags.get(tags::VERIFIED).cloned(),
+        verified: snapshot.tags.get(tags::VERIFIED).cloned().map(Into::into),
         request: description.request.clone(),
         accepts_members: description.accepts_members,
         manual: backup_tags.manual,

@@ -138,7 +138,7 @@ impl<'a> RecoveryPoints<'a> {
 }
 
 fn parse_verification(snapshot: &ManagedSnapshot) -> Option<VerdictTag> {
-    VerdictTag::parse(snapshot.verified.as_ref()?)
+    snapshot.verified.as_ref()?.verdict().cloned()
 }
 
 /// Returns the snapshot selected earlier for a member, falling back to `best`. A point can gain a

@@ -65,6 +65,10 @@ impl EnvConfig for BackupConfig {
         let mut reader = ConfigReader::new(lookup);
         Self::from_reader(&mut reader).ok_or_else(|| reader.into_error())
     }
+
+    fn note_invalid_setting(&mut self) {
+        self.settings.has_invalid_setting = true;
+    }
 }
 
 impl BackupConfig {
@@ -96,6 +100,7 @@ impl BackupConfig {
         let settings = BackupSettings {
             policy: policy?,
             prune: prune?,
+            has_invalid_setting: false,
             interval,
             verification_lag: verify.and_then(|policy| policy(interval).lag()),
             max_prune: max_prune?,

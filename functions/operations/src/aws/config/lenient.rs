@@ -38,8 +38,8 @@ pub struct LenientConfig<C> {
 
 impl<C: EnvConfig> LenientConfig<C> {
     /// Reads the configuration, using defaults for invalid variables that `may_ignore` accepts. A
-    /// list of tags or patterns keeps its valid ones. If any other variable is invalid, returns an error that lists
-    /// all invalid variables.
+    /// list of tags or patterns keeps its valid ones. If any other variable is invalid, returns an
+    /// error that lists all invalid variables.
     pub fn read(
         lookup: impl Fn(&str) -> Option<String>,
         may_ignore: impl Fn(&str) -> bool,
@@ -76,10 +76,13 @@ impl<C: EnvConfig> LenientConfig<C> {
             }
         };
         match C::read(sanitized_lookup) {
-            Ok(config) => Ok(Self {
-                config,
-                ignored: Some(invalid),
-            }),
+            Ok(mut config) => {
+                config.note_invalid_setting();
+                Ok(Self {
+                    config,
+                    ignored: Some(invalid),
+                })
+            }
             // An invalid variable has no default to fall back to, so it cannot be ignored.
             Err(_) => Err(invalid),
         }

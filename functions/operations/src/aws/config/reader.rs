@@ -20,6 +20,9 @@ pub trait EnvConfig: Debug + Sized {
 
     /// Reads the configuration. `lookup` returns a variable's value, or `None` if it is unset.
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration>;
+
+    /// Records that an invalid setting was ignored, for a configuration whose messages depend on that.
+    fn note_invalid_setting(&mut self) {}
 }
 
 /// The settings common to all functions.

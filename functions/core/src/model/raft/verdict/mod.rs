@@ -4,12 +4,14 @@ mod outdated;
 mod tag;
 #[cfg(test)]
 mod tests;
+mod value;
 
 use etcd_backup_contract::findings::Layout;
 pub use etcd_backup_contract::point::Verdict;
 use etcd_backup_contract::printable;
 use jiff::Timestamp;
 pub use tag::{in_progress_since, in_progress_tag, is_in_progress, is_outdated};
+pub use value::VerdictValue;
 
 use super::position::RaftPosition;
 use crate::model::ec2::slot::Slot;

@@ -211,7 +211,7 @@ impl HourlySimulation {
             volume.created_blank = member.created_blank;
             if behavior.state == SnapshotState::Completed {
                 if behavior.is_verified {
-                    snapshot.verified = Some(verdict(name, member.data.position));
+                    snapshot.verified = Some(verdict(name, member.data.position).into());
                 }
                 let data = SimulatedContents {
                     is_damaged: behavior.is_damaged,

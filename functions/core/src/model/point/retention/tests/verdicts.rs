@@ -36,8 +36,8 @@ fn missing_voters_never_cause_earlier_deletion() {
         point.snapshots.truncate(1);
         let snapshot = &mut point.snapshots[0];
         snapshot.members = Arc::new([snapshot.member_ref.member.clone()].into());
-        snapshot.verified =
-            voters.map(|voters| format!("ok term=2 last=2.9 commit=9 voters={voters}:1a2b3c4d"));
+        snapshot.verified = voters
+            .map(|voters| format!("ok term=2 last=2.9 commit=9 voters={voters}:1a2b3c4d").into());
         point
     };
     TestPolicy("keep-last=1").assert_keeps(&[
