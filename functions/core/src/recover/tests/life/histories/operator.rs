@@ -212,7 +212,12 @@ impl ClusterLifecycle {
             source_region: plan_events(question).pop().and_then(|it| it.source_region),
             ..main_etcd_cluster().event(Mode::Plan)
         };
-        Some(Box::new(accepted.converse(rollback.into())))
+        let mut conversation = accepted.converse(rollback.into());
+        if conversation.offers_two_regions() {
+            // The accepted etcd is this region's, which is the first answer.
+            conversation = accepted.converse(conversation.options.remove(0).into());
+        }
+        Some(Box::new(conversation))
     }
 
     /// Returns the request that the reply's summary names.

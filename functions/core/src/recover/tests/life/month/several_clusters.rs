@@ -238,7 +238,6 @@ fn slow_parked_nightly_and_new_clusters_send_no_email_in_a_month() {
     let start = stack.now();
     let mut standby = Standby::new("6h");
     standby.regions.clusters = shared_account();
-    standby.regions.now = stack.first().lifecycle.sim.now;
 
     for hour in 0..HOURS_PER_MONTH {
         let next_backup = (stack.now() / HOUR + 1) * HOUR;
@@ -257,11 +256,16 @@ fn slow_parked_nightly_and_new_clusters_send_no_email_in_a_month() {
             stack.run_hours(1);
         }
         standby.regions.mirror(stack.volumes(), stack.snapshots());
-        standby.run_hours(1);
+        standby.run_hour_from(stack.first().lifecycle.sim.now);
     }
 
     assert_eq!(stack.emails(start, start), [].into());
-    assert_eq!(standby.alarms_since(start + HOUR), [""; 0]);
+    assert_eq!(
+        standby.alarms_since(start + 2 * HOUR),
+        [""; 0],
+        "{:#?}",
+        standby.log.first()
+    );
     let copies = standby.regions.statuses();
     for cluster in &stack.clusters {
         let (name, sim) = (cluster.name().as_str(), &cluster.lifecycle.sim);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::metric::Metric;
+use jiff::{SignedDuration, Timestamp};
 
 use super::HOURS_PER_MONTH;
 use super::cloudwatch::{self, MetricSeries};
@@ -21,7 +22,7 @@ pub(super) struct Standby {
     interval: &'static str,
     metrics: MetricSeries,
     /// The errors and warnings of `copy`, as the dashboard shows them.
-    log: BTreeSet<String>,
+    pub log: BTreeSet<String>,
 }
 
 impl Standby {
@@ -44,12 +45,18 @@ impl Standby {
     /// Runs the stack, and returns the alarms that fire after its first hour.
     fn alarms_within(&mut self, hours: i64) -> Vec<String> {
         let from = self.regions.now.as_second() + cloudwatch::HOUR;
-        self.run_hours(hours);
+        self.run_quarter_hours(hours * 4);
         self.alarms_since(from)
     }
 
-    pub(super) fn run_hours(&mut self, hours: i64) {
-        for _ in 0..hours * 4 {
+    /// Runs the stack for an hour, with the first run at this time.
+    pub(super) fn run_hour_from(&mut self, time: Timestamp) {
+        self.regions.now = time - SignedDuration::from_mins(15);
+        self.run_quarter_hours(4);
+    }
+
+    fn run_quarter_hours(&mut self, count: i64) {
+        for _ in 0..count {
             let (plan, report) = self.regions.run_quarter_hour();
             for (metric, value) in plan.metrics() {
                 self.publish(metric.to_string(), value);
@@ -165,7 +172,7 @@ fn slow_wrong_region_and_missing_first_copy_raise_alarms() {
 fn slow_one_failed_listing_raises_no_alarm() {
     let mut standby = Standby::new("6h");
     standby.alarms_within(6);
-    standby.regions.now += jiff::SignedDuration::from_mins(1);
+    standby.regions.now += SignedDuration::from_mins(1);
     standby.publish(Metric::CopyAge.to_string(), 1e7);
     standby.publish("Errors copy", 1.0);
     assert_eq!(standby.alarms_within(7), [""; 0]);
