@@ -1,6 +1,7 @@
 //! An S3 bucket, for tests that write objects and check them.
 
 use aws_sdk_s3::Client;
+use aws_sdk_s3::operation::list_objects_v2::ListObjectsV2Output;
 use aws_sdk_s3::primitives::ByteStream;
 
 use crate::account::config;
@@ -44,16 +45,11 @@ impl LocalAccount {
 impl TestBucket {
     /// Lists all object keys.
     pub async fn keys(&self) -> Vec<String> {
-        let listed = self
-            .client
-            .list_objects_v2()
-            .bucket(&self.name)
-            .send()
-            .await
-            .expect("ListObjectsV2 should succeed");
-        listed
-            .contents()
-            .iter()
+        let request = self.client.list_objects_v2().bucket(&self.name);
+        let pages = request.into_paginator().send().try_collect().await;
+        let pages = pages.expect("ListObjectsV2 should succeed");
+        let objects = pages.iter().flat_map(ListObjectsV2Output::contents);
+        objects
             .filter_map(|object| object.key().map(str::to_owned))
             .collect()
     }

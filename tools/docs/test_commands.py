@@ -37,8 +37,8 @@ OWN = {
 # Programs whose arguments nothing here can check.
 OTHERS = set(
     """
-    awk backups basename cp curl date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls
-    moto_server mount nsenter old_volumes openssl pgrep pip ps python3 resize2fs rm rustup sha256sum sleep snapshot_ids
+    awk backups basename copy_back cp curl cut date etcd-manager-ctl etcdctl etcdutl find findmnt gh grep head jq kops kubectl ls
+    moto_server mount nsenter old_volumes openssl pgrep pip ps python3 resize2fs rm rustup sed sha256sum sleep snapshot_ids
     sort tail tar tee terraform xargs xxd
     """.split()
 )

@@ -13,9 +13,9 @@ use serde_json::{Value, json};
 
 use super::journey::Journey;
 use super::second_looks::backed_up_node;
-use super::test_tab::BOTH;
+use super::test_tab::{BOTH, three_nodes};
 use crate::etcds::CLUSTER;
-use crate::lambda_console::operator::Invocation;
+use crate::lambda_console::operator::{Invocation, summary};
 use crate::lambda_console::single_node::events_with;
 
 const MANUAL: &str = include_str!("../../../../docs/restore.md");
@@ -55,6 +55,11 @@ fn copy_back_commands(deleted_at: &str) -> (String, String) {
     };
     let list = list.replacen("''", &format!("'{}'", deleted_at.trim()), 1);
     (find.clone(), format!("{find}{list}{copy}"))
+}
+
+async fn enable_versioning(journey: &Journey<'_>) {
+    let versioning = "aws s3api put-bucket-versioning --versioning-configuration Status=Enabled";
+    run(journey, &format!("{versioning} --bucket {STATE_BUCKET}")).await;
 }
 
 async fn put(journey: &Journey<'_>, file: &str, content: &str) {
@@ -129,8 +134,7 @@ async fn start_nodes(journey: &Journey<'_>, response: &Value) {
 async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
     let account = LocalAws::account();
     let mut journey = backed_up_node(&account).await;
-    let versioning = "aws s3api put-bucket-versioning --versioning-configuration Status=Enabled";
-    run(&journey, &format!("{versioning} --bucket {STATE_BUCKET}")).await;
+    enable_versioning(&journey).await;
     put(&journey, "config", "first spec").await;
     put(&journey, "config", "last spec").await;
     put(
@@ -181,6 +185,107 @@ async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
         .add_group("master-a.masters", &["k8s.io/role/master"], stopped)
         .await;
     restore_and_start(&mut journey, &account, DELETION, deleted_at.trim()).await;
+}
+
+/// Gives each store the two files of 250 hourly backups.
+async fn add_store_backups(journey: &Journey<'_>) {
+    for etcd in BOTH {
+        for hour in 0..250 {
+            let time = clock::now() - Duration::from_hours(hour);
+            let name = time.strftime("%FT%TZ-000001");
+            for file in ["etcd.backup.gz", "_etcd_backup.meta"] {
+                let key = format!("{CLUSTER}/backups/etcd/{etcd}/{name}/{file}");
+                journey.plane.state.put(&key, "{}").await;
+            }
+        }
+    }
+}
+
+/// Returns the name of the backup that has this file.
+fn backup_name(key: &str) -> Option<&str> {
+    key.split('/').nth(4).filter(|name| name.contains("Z-"))
+}
+
+#[tokio::test]
+async fn slow_large_store_gets_what_a_restore_needs_first() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    enable_versioning(&journey).await;
+    put(&journey, "config", "spec").await;
+    put(&journey, "kops-version.txt", "1.35.1").await;
+    put(&journey, "pki/private/kubernetes-ca/keyset.yaml", "CA").await;
+    add_store_backups(&journey).await;
+    let all = journey.plane.state.keys().await;
+    clock::skip(Duration::from_mins(10));
+    delete_cluster(&mut journey).await;
+    let [_, _, copy, version, others] = &blocks(DELETION, "sh")[..] else {
+        panic!("the section should have five blocks");
+    };
+    let deleted_at = run(&journey, &copy_back_commands("").0).await;
+    let first_steps = copy_back_commands(&deleted_at).1;
+
+    let output = run(&journey, &format!("{first_steps}{version}")).await;
+
+    assert_eq!(output.matches("/etcd-cluster-created ").count(), BOTH.len());
+    assert!(output.ends_with("1.35.1"), "{output}");
+    let bucket = &journey.plane.state;
+    let back = bucket.keys().await;
+    let mut missing = all.clone();
+    missing.retain(|key| !back.contains(key));
+    assert!(missing.len() > 990, "{back:#?}");
+    for key in &missing {
+        let store = key.split('/').nth(3);
+        let same_store = all.iter().filter(|it| it.split('/').nth(3) == store);
+        let newest = same_store.filter_map(|it| backup_name(it)).max();
+        assert!(
+            backup_name(key).is_some_and(|it| Some(it) < newest),
+            "{key}"
+        );
+    }
+
+    // The restore takes long enough for a CloudShell session to end.
+    let steps_2_and_3 = first_steps.strip_suffix(copy).unwrap();
+    let definitions = format!("{{\n{steps_2_and_3}}} > /dev/null");
+    let listed = run(
+        &journey,
+        &format!("{definitions}\ncopy_back() {{ cat; }}\n{others}"),
+    )
+    .await;
+    let order: Vec<&str> = listed.lines().filter_map(backup_name).collect();
+    assert_eq!(order.len(), missing.len());
+    assert!(order.is_sorted_by(|earlier, later| earlier >= later));
+
+    // Each file takes the AWS CLI a second, so an interrupted run has copied most of them.
+    for key in &missing[4..] {
+        bucket.put(key, "{}").await;
+    }
+    account.clear_calls().await;
+    for _ in 0..2 {
+        run(&journey, &format!("{definitions}\n{others}")).await;
+        assert_eq!(bucket.keys().await, all);
+    }
+    assert_eq!(account.writes().await.len(), 4);
+}
+
+#[tokio::test]
+async fn last_volume_of_a_half_deleted_cluster_leads_to_the_section() {
+    let account = LocalAws::account();
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
+    journey.stop_nodes().await;
+    let gone = json!({"is_gone": true});
+    journey.plane.change_groups("master-", gone).await;
+    journey.plane.destroy_volumes("main", &["a", "b"]).await;
+    journey
+        .plane
+        .destroy_volumes("events", &["a", "b", "c"])
+        .await;
+
+    let status = journey.send("plan", &json!({})).await;
+
+    let summary = summary(&status);
+    assert!(summary.contains("#restore-a-deleted-cluster"), "{summary}");
+    assert!(!status.to_string().contains("Do not run `kops update`"));
 }
 
 #[tokio::test]
