@@ -129,8 +129,13 @@ impl ViewContext {
             return None;
         }
         let planned = Event::deserialize(&self.event).ok()?.with_name_list();
-        let event = to_payload(&Event::deserialize(&extra.0).ok()?.or(planned));
-        let label = format!("Plan with {}", join(extra.0.keys()));
+        let event = Event::deserialize(&extra.0).ok()?.or(planned);
+        let label = if self.adds_replace(&event) {
+            self.plan_label(&event)
+        } else {
+            format!("Plan with {}", join(extra.0.keys()))
+        };
+        let event = to_payload(&event);
         Some(self.call_button(ViewFunction::Plan, &event, ButtonStyle::Link, &label))
     }
 
@@ -172,33 +177,36 @@ impl ViewContext {
     /// other answer to a question.
     fn plan_label(&self, event: &Event) -> String {
         let parts = event.parts();
-        let shown = Event::deserialize(&self.event)
-            .map(|it| it.parts())
-            .unwrap_or_default();
-        if shown.len() > parts.len() {
+        if self.shown_parts().len() > parts.len() {
             return format!(
                 "Plan only {}",
                 etcd_clusters(parts.iter().map(Event::part_name))
             );
         }
         let time = event.recovery_point.as_ref().or(event.at.as_ref());
-        let Some(time) = time.and_then(|time| time.parse().ok()) else {
-            let replaced =
-                |parts: &[Event]| parts.iter().filter(|it| it.replace == Some(true)).count();
-            let is_plan_view = self
-                .functions
-                .as_ref()
-                .is_some_and(|it| it.called == ViewFunction::Plan);
-            if is_plan_view && replaced(&parts) > replaced(&shown) {
-                return "Plan a restore that discards the volumes' data".to_owned();
-            }
-            return "Plan a manual restore".to_owned();
+        let time = time.and_then(|time| time.parse().ok()).map(format_utc);
+        let label = match time {
+            Some(time) if event.replace == Some(true) => format!("Plan a rollback to {time}"),
+            Some(time) => format!("Plan a restore to {time}"),
+            None if self.adds_replace(event) => "Plan a restore".to_owned(),
+            None => "Plan a manual restore".to_owned(),
         };
-        let kind = if event.replace == Some(true) {
-            "rollback"
-        } else {
-            "restore"
-        };
-        format!("Plan a {kind} to {}", format_utc(time))
+        if self.adds_replace(event) {
+            return format!("{label} that discards the volumes' data");
+        }
+        label
+    }
+
+    /// Returns whether this view is a plan that keeps volumes which `event` would replace.
+    fn adds_replace(&self, event: &Event) -> bool {
+        let replaced = |parts: &[Event]| parts.iter().filter(|it| it.replace == Some(true)).count();
+        let called = self.functions.as_ref().map(|it| it.called);
+        called == Some(ViewFunction::Plan)
+            && replaced(&event.parts()) > replaced(&self.shown_parts())
+    }
+
+    fn shown_parts(&self) -> Vec<Event> {
+        let shown = Event::deserialize(&self.event);
+        shown.map(|it| it.parts()).unwrap_or_default()
     }
 }

@@ -1,10 +1,10 @@
 //! Status labels and icons for recovery points.
 
-use etcd_backup_contract::restore::ListedPoint;
 use maud::{Markup, html};
 
 use crate::model::point::recovery_point::PointState;
 use crate::model::raft::verdict::Verdict;
+use crate::status::PointDetails;
 
 /// A recovery point's status, as relevant to restoring it. Variant order matters: when two points
 /// are close together, the timeline draws the one listed first.
@@ -16,6 +16,7 @@ pub(crate) enum Badge {
     Damaged,
     Unreadable,
     Pending,
+    Replaced,
     Partial,
     Inconsistent,
     Ignored,
@@ -24,7 +25,8 @@ pub(crate) enum Badge {
 }
 
 impl Badge {
-    pub(crate) fn for_point(point: &ListedPoint) -> Self {
+    pub(crate) fn for_point(details: &PointDetails) -> Self {
+        let point = &details.listed;
         match (point.state, point.verified, &point.set.set) {
             (_, Some(Verdict::Corrupt), _) => Self::Corrupt,
             _ if point.flaw.is_some() => Self::Ignored,
@@ -32,6 +34,7 @@ impl Badge {
             (PointState::Pending, ..) => Self::Pending,
             (_, _, Some(order)) if order.contradicts => Self::Inconsistent,
             (_, Some(Verdict::Unsupported), _) => Self::Unreadable,
+            _ if details.has_new_etcd => Self::Replaced,
             (_, Some(Verdict::Degraded), _) => Self::Damaged,
             (_, Some(Verdict::Ok), Some(order)) if order.order.len() > 1 => Self::TwoStage,
             (_, Some(Verdict::Ok), Some(_)) => Self::Verified,
@@ -47,6 +50,7 @@ impl Badge {
             Self::Damaged => "restorable, with damage",
             Self::Unreadable => "cannot be read",
             Self::Pending => "being copied",
+            Self::Replaced => "replaced data",
             Self::Partial => "incomplete",
             Self::Inconsistent => "inconsistent members",
             Self::Ignored => "ignored",
@@ -80,6 +84,10 @@ impl Badge {
                 "EBS is still copying the snapshots. Wait for them to complete, or choose an \
                  older point."
             }
+            Self::Replaced => {
+                "etcd's data was replaced before this point, and nobody has accepted that. It lacks \
+                 the earlier data, and may be empty."
+            }
             Self::Partial => {
                 "A member has no completed snapshot. The others can be restored if they form a \
                  quorum."
@@ -108,6 +116,7 @@ impl Badge {
             Self::Unverified | Self::Pending => "wait",
             Self::Damaged
             | Self::Unreadable
+            | Self::Replaced
             | Self::Partial
             | Self::Inconsistent
             | Self::Ignored
@@ -159,6 +168,7 @@ impl Badge {
                 Self::Pending => {
                     circle cx="8" cy="8" r="5.5" fill="none" stroke="currentColor" stroke-width="2" stroke-dasharray="2.6 3.16" {}
                 }
+                Self::Replaced => { (ring()) (outline("M5.8 8h4.4")) }
                 Self::Partial => { (ring()) path d="M8 2.5a5.5 5.5 0 0 0 0 11z" fill="currentColor" {} }
                 Self::Inconsistent => (outline("M2.5 5.5h11M2.5 10.5h11M10.5 2.5l-5 11")),
                 Self::Ignored => { (ring()) (outline("M4.5 11.5l7-7")) }

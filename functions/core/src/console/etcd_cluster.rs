@@ -112,8 +112,9 @@ fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> M
         @if !restore.is_undo_started {
             div class="box plain" {
                 span class="state" { (Badge::Verified.icon()) span { "Restored " (format_relative(restore.retired_at.time(), viewer.now)) } }
-                p { "The old volumes still exist. If the restore was a mistake, stop the \
-                     control-plane nodes, then undo it." }
+                p { "The old volumes still exist. If the restore was a mistake, pause kops and stop the \
+                     control-plane nodes, then undo it. While a restored volume is attached, Undo is \
+                     refused, and shows the commands that stop the nodes." }
                 div class="actions" {
                     (viewer.confirm_button(ViewFunction::Restore, &to_payload(&restore.undo), ButtonStyle::Normal, "Undo", &undo_prompt(&restore.undo)))
                 }
@@ -156,9 +157,9 @@ fn render_row(viewer: &ViewContext, details: &EtcdClusterDetails, point: &PointD
     html! {
         tr {
             td { (viewer.open_button(&point_event(&details.health.etcd_cluster, point), ButtonStyle::Link, &format_time(time))) }
-            td { (Badge::for_point(&point.listed).render()) }
+            td { (Badge::for_point(point).render()) }
             td { (format_relative(time, viewer.now)) }
-            td class="long" { (describe_retention(&point.keep_reasons)) }
+            td class="long" { (describe_retention(point)) }
         }
     }
 }

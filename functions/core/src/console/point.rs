@@ -92,7 +92,7 @@ pub fn render_point(
 }
 
 fn render_summary(point: &PointDetails) -> Markup {
-    let badge = Badge::for_point(&point.listed);
+    let badge = Badge::for_point(point);
     html! {
         (badge.render())
         // The startup order says the same as these badges, with the members' names.
@@ -101,7 +101,7 @@ fn render_summary(point: &PointDetails) -> Markup {
         }
         // Points with any other badge get no startup order, because the badge already explains why
         // they cannot be fully restored.
-        @if matches!(badge, Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified | Badge::Inconsistent) {
+        @if matches!(badge, Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified | Badge::Replaced | Badge::Inconsistent) {
             (render_startup_order(&point.listed.set))
         }
     }
@@ -122,8 +122,8 @@ fn render_actions(
         ..commands::recover(&etcd_cluster.cluster)
     }));
     let is_restorable = matches!(
-        Badge::for_point(&point.listed),
-        Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified
+        Badge::for_point(point),
+        Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified | Badge::Replaced
     );
     html! {
         div class="actions" {
@@ -150,7 +150,7 @@ fn render_facts(viewer: &ViewContext, point: &PointDetails) -> Markup {
             div { dt { "Age" } dd { (format_relative(*recovery_point, viewer.now)) } }
             div { dt { "Time between snapshots" } dd { @match skew_ms { Some(ms) => { (ms) " ms" }, None => "unknown" } @if *skewed { ", skewed" } } }
             div { dt { "Pinned" } dd { @if *pinned { "yes" } @else { "no" } } }
-            div { dt { "Why it is kept" } dd { (describe_retention(&point.keep_reasons)) } }
+            div { dt { "Why it is kept" } dd { (describe_retention(point)) } }
         }
     }
 }
@@ -222,12 +222,17 @@ fn render_tags(point: &ListedPoint, snapshots: &[Snapshot]) -> Markup {
 }
 
 /// Lists the reasons that a point is retained, or notes that it will be deleted.
-pub(crate) fn describe_retention(reasons: &BTreeSet<KeepReason>) -> String {
-    let mut labels: Vec<&str> = reasons
-        .iter()
-        .map(|reason| keep_reason_label(*reason))
-        .collect();
-    labels.dedup();
+pub(crate) fn describe_retention(point: &PointDetails) -> String {
+    let label = |reason: &KeepReason| match reason {
+        // The usual labels would pass a new etcd's point off as the last good one.
+        KeepReason::DataReplaced | KeepReason::MayBeLastGood if point.has_new_etcd => {
+            "in case you want the new data"
+        }
+        _ => keep_reason_label(*reason),
+    };
+    let mut labels: Vec<&str> = point.keep_reasons.iter().map(label).collect();
+    let mut seen = BTreeSet::new();
+    labels.retain(|label| seen.insert(*label));
     if labels.is_empty() {
         "next backup will delete it".to_owned()
     } else {

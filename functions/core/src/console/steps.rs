@@ -12,14 +12,17 @@ use crate::status::HealthReport;
 
 /// Returns whether the overview can advise on both etcd clusters at once.
 pub(super) fn share_first_step(left: &HealthReport, right: &HealthReport) -> bool {
-    let [first, other] = [left, right].map(|it| it.steps.first().map(|step| &step.what));
+    let [first, other] = [left, right].map(|health| {
+        let (cautions, steps) = health.split_cautions();
+        (cautions, steps.first().map(|step| &step.what))
+    });
     left.etcd_cluster.cluster == right.etcd_cluster.cluster
         && left.diagnosis() == right.diagnosis()
         && first == other
 }
 
-/// Renders the headline and the first step that these etcd clusters share. Only the overview's first
-/// row `is_most_urgent`.
+/// Renders the headline, the cautions and the first step that these etcd clusters share. Only the
+/// overview's first row `is_most_urgent`.
 pub(super) fn render_first(
     viewer: &ViewContext,
     group: &[&HealthReport],
@@ -35,11 +38,13 @@ pub(super) fn render_first(
         .headline(health.etcd_cluster.cluster.as_str(), &names);
     let has_own_button = viewer.can_recover() && health.need == Need::Restore;
     let is_prominent = is_most_urgent && offers_restore(health) && !has_own_button;
+    let (cautions, steps) = health.split_cautions();
     html! {
         (render_headline(viewer, health, &headline))
-        @if let Some(step) = health.steps.first() { div { (render_what(viewer, step, is_prominent)) } }
+        @for caution in cautions { div { (viewer.render_advice(&caution.full_text())) } }
+        @if let Some(step) = steps.first() { div { (render_what(viewer, step, is_prominent)) } }
         // The row looks healthy after a restore, so its first step could pass for the last.
-        @if health.has_closing_steps && health.steps.len() > 1 {
+        @if health.has_closing_steps && steps.len() > 1 {
             p { "More steps follow on each etcd cluster's page." }
         }
     }
@@ -52,7 +57,7 @@ pub(super) fn button(
     health: &HealthReport,
     is_most_urgent: bool,
 ) -> Option<Markup> {
-    let step = health.steps.first()?;
+    let step = health.split_cautions().1.first()?;
     if viewer.can_recover()
         && is_single_action(step)
         && let Some(recovery) = single_suggested_recovery([&step.what])
@@ -82,7 +87,11 @@ fn is_single_action(step: &Step) -> bool {
 /// Returns whether the first step is just to plan a restore or a recovery.
 fn offers_restore(health: &HealthReport) -> bool {
     (health.need == Need::Restore || health.explains_replaced_data())
-        && health.steps.first().is_some_and(is_single_action)
+        && health
+            .split_cautions()
+            .1
+            .first()
+            .is_some_and(is_single_action)
 }
 
 pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup {
@@ -91,7 +100,7 @@ pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup 
         ol class="next" {
             @for (index, step) in health.steps.iter().enumerate() {
                 li {
-                    div { (render_what(viewer, step, index == 0 && offers_restore(health))) }
+                    div { (render_what(viewer, step, index == health.caution_count && offers_restore(health))) }
                     @if !step.details.is_empty() { div class="more" { (viewer.render_advice(&step.details)) } }
                 }
             }

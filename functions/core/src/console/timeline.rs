@@ -145,7 +145,7 @@ impl TimelineDot {
         } = point.listed;
         Self {
             time: recovery_point,
-            badge: Badge::for_point(&point.listed),
+            badge: Badge::for_point(point),
             pinned,
             on_click: None,
         }

@@ -1,7 +1,9 @@
 //! Repeats the last steps of a manual restore or undo for a day,
 //! for an operator who has lost its response.
 
-use etcd_backup_contract::advice::Step;
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Shell, Step};
 use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::humanize::format_utc;
 use etcd_backup_contract::status::Need;
@@ -10,11 +12,15 @@ use jiff::Timestamp;
 
 use super::health_report::HealthReport;
 use super::restart::Restart;
-use crate::model::ec2::ids::MemberRef;
+use crate::model::ec2::ids::{Member, MemberRef};
+use crate::model::ec2::volume::Volume;
+use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
-use crate::model::kops::spec::{increased_size, update_volume_size_step};
-use crate::model::kops::terraform::import_advice;
+use crate::model::kops::spec::{
+    increased_size, previous_member_lists, update_members_step, update_volume_size_step,
+};
+use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::members::MembershipHealth;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
 use crate::model::raft::quorum;
@@ -27,7 +33,6 @@ use crate::model::restores::joint::undo_events_around;
 use crate::model::restores::undone::{
     other_parts_step, recently_undone, revert_imports_step, steps_after_start,
 };
-use crate::model::snapshot::ManagedSnapshot;
 use crate::model::store::before_start::check_store_step;
 
 /// Returns the last steps of a recent manual restore or undo.
@@ -36,7 +41,7 @@ pub(super) fn closing_steps(
     state: &EtcdClusterState<'_>,
     diagnosis: &EtcdClusterDiagnosis<'_>,
     siblings: &[&EtcdClusterDiagnosis<'_>],
-    backups: &[ManagedSnapshot],
+    snapshots: &ClassifiedSnapshots,
     now: Timestamp,
 ) -> Vec<Step> {
     let is_blocked = has_other_problem(report, diagnosis);
@@ -56,36 +61,40 @@ pub(super) fn closing_steps(
     };
     if report.need == Need::Rejoin && diagnosis.wait.is_none() {
         // Replacing a member runs kops or Terraform.
-        let later = Step::new(text![
+        let mut steps = steps_before_kops(diagnosis, siblings, snapshots, now);
+        steps.push(Step::new(text![
             "The volumes were restored at ",
             format_utc(created),
             ". Check the status again after the replacement, for that restore's last steps"
-        ]);
-        return vec![import_step(diagnosis, siblings, now), later];
+        ]));
+        return steps;
     }
     if is_blocked {
         return Vec::new();
     }
     if let Some(other) = siblings.iter().find(|other| lacks_members(other)) {
-        let mut steps = vec![wait_step(other)];
+        let mut steps = Vec::new();
         if other.need == Some(Need::Rejoin) {
             // Replacing a member runs kops or Terraform.
-            steps.insert(0, import_step(diagnosis, siblings, now));
+            steps = steps_before_kops(diagnosis, siblings, snapshots, now);
         }
+        steps.push(wait_step(other));
         return steps;
     }
     let is_rollback = restored.len() >= quorum(report.member_count);
-    restore_steps(report, diagnosis, siblings, is_rollback, backups, now)
+    restore_steps(report, diagnosis, siblings, is_rollback, snapshots, now)
 }
 
 /// Returns whether the etcd cluster needs more than its nodes and its first backup.
 fn has_other_problem(report: &HealthReport, diagnosis: &EtcdClusterDiagnosis<'_>) -> bool {
     let is_stopped = matches!(report.need, Need::Start | Need::Attach);
     let is_running = matches!(report.need, Need::Nothing | Need::Backup | Need::Verify);
+    // A restore across a change of members has a step of its own that confirms them.
+    let has_fewer_members = report.need == Need::Mend && report.has_unlisted_members;
     report.lost.is_some()
         || report.has_fresh_wipe
         || diagnosis.wait.is_some()
-        || !(is_stopped || is_running)
+        || !(is_stopped || is_running || has_fewer_members)
 }
 
 fn restore_steps(
@@ -93,21 +102,15 @@ fn restore_steps(
     diagnosis: &EtcdClusterDiagnosis<'_>,
     siblings: &[&EtcdClusterDiagnosis<'_>],
     is_rollback: bool,
-    backups: &[ManagedSnapshot],
+    snapshots: &ClassifiedSnapshots,
     now: Timestamp,
 ) -> Vec<Step> {
     let (id, etcdctl) = (&report.etcd_cluster, report.etcdctl);
     let mut steps = Vec::new();
-    let mut all: Vec<_> = siblings
-        .iter()
-        .chain([&diagnosis])
-        .map(|it| it.health)
-        .collect();
-    all.retain(|health| !recently_restored(&health.member_list, now).is_empty());
-    all.sort_by_key(|health| health.etcd_cluster.main_first());
+    let all = restored_etcd_clusters(diagnosis, siblings, now);
     let started: Vec<_> = all
         .iter()
-        .map(|it| StartedMembers::with_volumes(it, backups))
+        .map(|it| StartedMembers::with_volumes(it, &snapshots.trusted, &snapshots.copies))
         .collect();
     steps.push(Step::new(check_etcd(etcdctl, &started)));
     if is_rollback {
@@ -118,17 +121,47 @@ fn restore_steps(
         steps.extend(id.is_main().then(|| remove_leases_step(etcdctl)));
         steps.push(restart_external_clients_step(etcdctl));
     }
-    for MembershipHealth {
-        etcd_cluster,
-        signals,
-        ..
-    } in all
-    {
-        let size = increased_size(etcd_cluster, signals.volumes, backups);
-        steps.extend(size.map(|size| update_volume_size_step(etcd_cluster, size)));
-    }
-    steps.push(import_step(diagnosis, siblings, now));
+    steps.extend(steps_before_kops(diagnosis, siblings, snapshots, now));
     steps.push(resume_kops_step(&id.cluster, &[].into()));
+    steps
+}
+
+/// Returns the etcd clusters on these nodes that were recently restored, `main` first.
+fn restored_etcd_clusters<'a>(
+    diagnosis: &EtcdClusterDiagnosis<'a>,
+    siblings: &[&EtcdClusterDiagnosis<'a>],
+    now: Timestamp,
+) -> Vec<&'a MembershipHealth<'a>> {
+    let mut all: Vec<_> = siblings.iter().map(|it| it.health).collect();
+    all.push(diagnosis.health);
+    all.retain(|health| !recently_restored(&health.member_list, now).is_empty());
+    all.sort_by_key(|health| health.etcd_cluster.main_first());
+    all
+}
+
+/// Returns the steps that make the cluster spec and Terraform's state match the restored volumes.
+fn steps_before_kops(
+    diagnosis: &EtcdClusterDiagnosis<'_>,
+    siblings: &[&EtcdClusterDiagnosis<'_>],
+    snapshots: &ClassifiedSnapshots,
+    now: Timestamp,
+) -> Vec<Step> {
+    let backups = &snapshots.trusted;
+    let (mut steps, mut terraform) = (Vec::new(), Vec::new());
+    for health in restored_etcd_clusters(diagnosis, siblings, now) {
+        let (id, volumes) = (&health.etcd_cluster, health.signals.volumes);
+        let restored = recently_restored(&health.member_list, now);
+        let restored: Vec<&Volume> = restored.into_iter().map(|(_, volume)| volume).collect();
+        let previous = previous_member_lists(id, &restored, volumes, backups);
+        let members = &health.member_list.members;
+        if previous.iter().any(|list| list != members) {
+            steps.push(update_members_step(id, members, &previous));
+        }
+        let size = increased_size(id, volumes, backups);
+        steps.extend(size.map(|size| update_volume_size_step(id, size)));
+        terraform.extend(terraform_commands(health, &previous, now));
+    }
+    steps.push(import_volumes_step(pre_apply_advice(terraform.into_iter())));
     steps
 }
 
@@ -152,7 +185,7 @@ fn undo_steps(
         let undone = recently_undone(health, now);
         if !undone.is_empty() {
             // No backup shows how far the old volumes had got.
-            started.push(StartedMembers::with_volumes(health, &[]));
+            started.push(StartedMembers::with_volumes(health, &[], &[]));
         }
         members.extend(undone);
     }
@@ -253,22 +286,31 @@ fn steps_before_start(
     ))
 }
 
-/// Terraform must know the new volumes of all etcd clusters before it runs again.
-fn import_step(
-    diagnosis: &EtcdClusterDiagnosis<'_>,
-    siblings: &[&EtcdClusterDiagnosis<'_>],
+/// Returns the commands that give Terraform the restored volumes, and make it forget those of the
+/// `previous` members that now have none. It would otherwise tag their retired volumes again.
+fn terraform_commands(
+    health: &MembershipHealth<'_>,
+    previous: &BTreeSet<BTreeSet<Member>>,
     now: Timestamp,
-) -> Step {
-    let mut imports = Vec::new();
-    for EtcdClusterDiagnosis { health, .. } in [diagnosis].iter().chain(siblings) {
-        for (member, volume) in recently_restored(&health.member_list, now) {
-            let member_ref = MemberRef {
-                etcd_cluster: health.etcd_cluster.clone(),
-                member,
-            };
-            imports.push((member_ref, volume.id.as_str()));
-        }
+) -> Vec<Shell> {
+    let member_ref = |member: &Member| MemberRef {
+        etcd_cluster: health.etcd_cluster.clone(),
+        member: member.clone(),
+    };
+    let mut commands = Vec::new();
+    let mut restored = recently_restored(&health.member_list, now);
+    restored.sort_by(|(left, _), (right, _)| left.cmp(right));
+    for (member, volume) in &restored {
+        commands.extend(reimport_commands(&member_ref(member), volume.id.as_str()));
     }
-    imports.sort();
-    import_volumes_step(import_advice(imports.into_iter()))
+    let mut without_volume: BTreeSet<&Member> = previous.iter().flatten().collect();
+    for (member, _) in &health.member_list.volumes {
+        without_volume.remove(member);
+    }
+    commands.extend(
+        without_volume
+            .into_iter()
+            .map(|it| state_rm_command(&member_ref(it))),
+    );
+    commands
 }

@@ -60,6 +60,8 @@ pub struct PointDetails {
     pub listed: ListedPoint,
     /// The reasons that the next backup keeps this point. Empty if it will be pruned.
     pub keep_reasons: BTreeSet<KeepReason>,
+    /// Whether the point is from after a replacement of etcd's data that nobody has accepted.
+    pub has_new_etcd: bool,
 }
 
 /// A snapshot that has this tool's tags but fails the trust checks.
@@ -108,6 +110,7 @@ pub fn assess(
             points.push(PointDetails {
                 listed: listed_point(&state.etcd_cluster, point, settings.max_skew, now),
                 keep_reasons: reasons.remove(&point.slot).unwrap_or_default(),
+                has_new_etcd: state.lineage().has_new_etcd_in(point.slot),
             });
         }
         let untrusted = untrusted_snapshots(&listing.snapshots.untrusted, &state.etcd_cluster);

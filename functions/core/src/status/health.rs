@@ -173,14 +173,13 @@ impl<'a> HealthAssessor<'a> {
         on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
     ) {
         let (snapshots, now) = (&self.listing.snapshots, self.now);
-        let backups = &snapshots.trusted;
         let healths: Vec<_> = on_nodes.iter().map(|(_, it)| it.health).collect();
         let others = on_nodes
             .iter()
             .filter(|(other, _)| other.etcd_cluster != state.etcd_cluster);
         let siblings: Vec<_> = others.clone().map(|(_, diagnosis)| *diagnosis).collect();
 
-        let closing = closing_steps(report, state, diagnosis, &siblings, backups, now);
+        let closing = closing_steps(report, state, diagnosis, &siblings, snapshots, now);
         report.has_closing_steps = !closing.is_empty();
         let is_held = report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
         let repeats_restore = report.has_closing_steps && !is_held;
@@ -192,10 +191,14 @@ impl<'a> HealthAssessor<'a> {
         let offer = || {
             let evidence =
                 ClusterEvidence::collect(self.signals, snapshots, &state.etcd_cluster, now);
-            RestoreOffer::new(&evidence, now)
+            let signals = self.listing.signals();
+            let lacks_group = healths
+                .iter()
+                .any(|it| it.has_volume_without_group(signals));
+            RestoreOffer::new(&evidence, lacks_group, now)
         };
         let obstacles =
-            StageObstacles::find(on_nodes, state, &self.restores, &restart, backups, now);
+            StageObstacles::find(on_nodes, state, &self.restores, &restart, snapshots, now);
         report.steps = next_steps(report, diagnosis.wait.as_ref(), &offer, &obstacles);
         let index = match report.need {
             // The first step says what to do, and the others run kops.
@@ -212,16 +215,14 @@ impl<'a> HealthAssessor<'a> {
         if let Some(wiped) = others.find(|other| other.lineage().has_fresh_wipe()) {
             hold_nodes(report, diagnosis, &wiped.etcd_cluster);
         }
-        if let Some(step) = self.left_out_step(on_nodes) {
-            report.steps.insert(0, step);
+        let mut cautions = Vec::new();
+        if report.has_closing_steps {
+            let mut healths = healths.iter();
+            cautions.extend(healths.find_map(|it| partial_undo_step(it, self.listing, now)));
         }
-        if let Some(step) = healths
-            .iter()
-            .find_map(|it| partial_undo_step(it, self.listing, now))
-            && report.has_closing_steps
-        {
-            report.steps.insert(0, step);
-        }
+        cautions.extend(self.left_out_step(on_nodes));
+        report.caution_count = cautions.len();
+        report.steps.splice(0..0, cautions);
     }
 
     /// Every etcd cluster gets this step, because the steps of each may start the nodes.
@@ -330,6 +331,7 @@ impl<'a> HealthAssessor<'a> {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
             steps: Vec::new(),
+            caution_count: 0,
             has_closing_steps: false,
             finding: diagnosis.finding(),
             may_have_joined: state.health.may_have_joined(),
@@ -468,6 +470,7 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
         report.urgency.need = Need::Restore;
         report.finding = (has_volumes && !is_lost).then_some(FindingKind::CopiesNotRestored);
         report.steps = vec![Step::new(own.advice())];
+        report.caution_count = 0;
     } else if let Some(first) = own.or_else(sibling) {
         if let Some(own) = own.filter(|_| has_volumes && !report.need.is_urgent()) {
             if own.has_started_empty() {
@@ -484,6 +487,7 @@ fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
             report.steps.clear();
         }
         report.steps.insert(0, Step::new(first.advice()));
+        report.caution_count = 0;
     }
 }
 

@@ -30,6 +30,8 @@ pub struct HealthReport {
     pub finding: Option<FindingKind>,
     /// The operator's next steps, in order. Every front end shows these.
     pub steps: Vec<Step>,
+    /// How many of the first steps are cautions that precede the required action.
+    pub caution_count: usize,
     /// Whether the steps include those that finish a recent manual restore.
     pub has_closing_steps: bool,
     /// The newest complete and usable recovery point.
@@ -116,9 +118,14 @@ impl HealthReport {
         }
     }
 
+    /// Returns the cautions, and the steps that follow them.
+    pub(crate) fn split_cautions(&self) -> (&[Step], &[Step]) {
+        self.steps.split_at(self.caution_count)
+    }
+
     /// Returns whether the first step is about replaced data, and has the event for its restore.
     pub(crate) fn explains_replaced_data(&self) -> bool {
-        let details = self.steps.first().map(|step| &step.details);
+        let details = self.split_cautions().1.first().map(|step| &step.details);
         let mut explanations = self
             .explanation
             .iter()

@@ -11,6 +11,7 @@ use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::RestoreIndex;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
+use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::confirm_fix_step;
 use crate::model::members::diagnosis::EtcdClusterDiagnosis;
@@ -19,7 +20,7 @@ use crate::model::point::advice::{
 };
 use crate::model::restores::checks::{StartedMembers, check_members};
 use crate::model::restores::closing_steps::recently_restored;
-use crate::model::snapshot::ManagedSnapshot;
+use crate::model::restores::in_progress::TAG_NO_WAITING_VOLUME;
 
 /// What stands in the way of a restore's second stage.
 pub(super) struct StageObstacles<'a> {
@@ -39,7 +40,7 @@ impl<'a> StageObstacles<'a> {
         own: &EtcdClusterState<'_>,
         restores: &RestoreIndex<'_>,
         restart: &'a Restart,
-        backups: &[ManagedSnapshot],
+        snapshots: &ClassifiedSnapshots,
         now: Timestamp,
     ) -> Self {
         // A part with a single stage is finished, but shares the nodes that start now.
@@ -52,7 +53,7 @@ impl<'a> StageObstacles<'a> {
         restoring.sort_by_key(|health| health.etcd_cluster.main_first());
         let first_stages = restoring
             .iter()
-            .map(|it| StartedMembers::with_volumes(it, backups));
+            .map(|it| StartedMembers::with_volumes(it, &snapshots.trusted, &snapshots.copies));
         let unready = on_nodes.iter().find(|(state, diagnosis)| {
             state.etcd_cluster != own.etcd_cluster
                 && (diagnosis.need == Some(Need::Restore)
@@ -194,7 +195,7 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
         } else {
             "Finish the restore, or undo it"
         };
-        steps.push(Step::new(what).with_details(details));
+        steps.push(Step::new(format!("{what}. {TAG_NO_WAITING_VOLUME}")).with_details(details));
     }
     for restore in &health.finished {
         if restore.is_undo_started {

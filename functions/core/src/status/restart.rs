@@ -34,7 +34,9 @@ impl Restart {
         now: Timestamp,
     ) -> Self {
         let (mut copied, mut local) = (Vec::new(), Vec::new());
-        for health in on_nodes {
+        let mut main_first = on_nodes.to_vec();
+        main_first.sort_by_key(|health| health.etcd_cluster.main_first());
+        for health in main_first {
             let Some((_, volume)) = recently_restored(&health.member_list, now).pop() else {
                 continue;
             };

@@ -3,7 +3,7 @@
 use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::FindingKind;
-use etcd_backup_contract::{humanize, text};
+use etcd_backup_contract::{humanize, links, text};
 use jiff::Timestamp;
 
 use super::health_report::HealthReport;
@@ -14,17 +14,17 @@ use crate::model::members::diagnosis::Treatment;
 use crate::model::members::{MembershipHealth, unverified_volumes_advice};
 use crate::model::point::advice::manual_restore_advice;
 
-const PAUSE_KOPS: &str = "Do not run `kops update` or `kops reconcile`: they create blank volumes";
-
 /// The ways to restore an etcd cluster, together with the others on its nodes that need it.
 pub(super) struct RestoreOffer {
     plan: Event,
     is_recover_off: bool,
     may_recovery_keep_more: bool,
+    /// Whether kops must create a group before any node could run the restored etcd.
+    lacks_group: bool,
 }
 
 impl RestoreOffer {
-    pub(super) fn new(evidence: &ClusterEvidence<'_>, now: Timestamp) -> Self {
+    pub(super) fn new(evidence: &ClusterEvidence<'_>, lacks_group: bool, now: Timestamp) -> Self {
         let own = &evidence.own;
         let lost_too = evidence.others.iter().filter(|it| it.joins_restore(None));
         let restorable = lost_too.clone().filter(|other| {
@@ -50,11 +50,24 @@ impl RestoreOffer {
             plan: Event::join(plans).unwrap_or_default(),
             is_recover_off: own.health.signals.is_recover_off,
             may_recovery_keep_more: lost.any(|it| may_recovery_keep_more(&it.health)),
+            lacks_group,
         }
     }
 
+    fn kops_advice(&self) -> Text {
+        if !self.lacks_group {
+            return "Do not run `kops update` or `kops reconcile`: they create blank volumes"
+                .into();
+        }
+        text![
+            "An Auto Scaling group is missing. Run kops only as ",
+            links::DELETED_CLUSTER,
+            " says, or it starts an empty etcd"
+        ]
+    }
+
     /// Returns the step that says this, and then offers the plan.
-    pub(super) fn plan_step(&self, advice: &str) -> Step {
+    pub(super) fn plan_step(&self, advice: impl Into<Text>) -> Step {
         Step::new(Text::from_steps([advice.into(), self.plan_advice()]))
     }
 
@@ -71,10 +84,10 @@ impl RestoreOffer {
         // Do not print the accept-deletion command last, because it silences the alarm.
         let details = |other: Text| Text::from_steps(accept_deletion.into_iter().chain([other]));
         if self.is_recover_off && !self.may_recovery_keep_more {
-            let step = self.plan_step(PAUSE_KOPS);
+            let step = self.plan_step(self.kops_advice());
             return step.with_details(details(text!["To automate the restore instead, ", recover]));
         }
-        let mut summary = text!["{PAUSE_KOPS}. To review a recovery plan, ", recover];
+        let mut summary = text![self.kops_advice(), ". To review a recovery plan, ", recover];
         if health.finding == Some(FindingKind::UnreadVolumes) {
             summary = text![
                 unverified_volumes_advice(&health.etcd_cluster),

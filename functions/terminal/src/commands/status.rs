@@ -27,7 +27,7 @@ use crate::deployed::parse_response;
 use crate::flags::{ClusterFilterFlags, to_field};
 use crate::input_file::InputJson;
 use crate::output::CliOutput;
-use crate::screen::{HeadlineTone, Screen, age_string, count};
+use crate::screen::{HeadlineTone, Screen, age_string, count, volume_count};
 use crate::session::{CliSession, PruneOverride, ResponseWithJson};
 use crate::settings::{SettingOverrides, SettingsFlags};
 use crate::suggest::offers_replacement;
@@ -378,8 +378,7 @@ pub(super) fn format_volume_count(
 ) -> String {
     match need {
         _ if *members == 0 => "none".to_owned(),
-        Need::Restore => format!("{volumes} of {members} LOST"),
-        _ => format!("{volumes} of {members}"),
+        _ => volume_count(*volumes, *members, *need == Need::Restore),
     }
 }
 

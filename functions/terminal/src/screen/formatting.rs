@@ -25,6 +25,12 @@ pub(crate) fn age_string(time: Timestamp, now: Timestamp) -> String {
     age_text(time, now).as_str().to_owned()
 }
 
+/// Formats how many members still have a volume, such as `1 of 3, quorum LOST`.
+pub(crate) fn volume_count(volumes: usize, members: usize, has_lost_quorum: bool) -> String {
+    let suffix = if has_lost_quorum { ", quorum LOST" } else { "" };
+    format!("{volumes} of {members}{suffix}")
+}
+
 /// Replaces control, zero-width and bidirectional formatting characters, because text from volumes
 /// and tags is untrusted.
 pub(crate) fn sanitize(text: &str) -> String {

@@ -10,7 +10,7 @@ use etcd_backup_contract::text;
 use etcd_backup_contract::warning::{Warning, merge_warnings};
 
 pub(super) use self::formatting::{
-    age_string, count, describe_revision, sanitize, time_string, time_with_age,
+    age_string, count, describe_revision, sanitize, time_string, time_with_age, volume_count,
 };
 use self::paragraph::ScreenRow;
 pub(super) use self::paragraph::WIDTH;

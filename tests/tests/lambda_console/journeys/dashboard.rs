@@ -2,11 +2,13 @@
 //! `<Label>` a link.
 
 use insta::assert_snapshot;
-use scenarios::LocalAws;
 use scenarios::dashboard::Dashboard;
+use scenarios::{DiskFixture, LocalAws};
 use serde_json::json;
 
-use super::test_tab::{three_nodes, total_loss};
+use super::second_looks::{backed_up_node, rollback};
+use super::test_tab::{BOTH, three_nodes, total_loss, wipe};
+use crate::etcds::CLUSTER;
 
 #[tokio::test]
 async fn rehearsal() {
@@ -59,4 +61,77 @@ async fn total_loss_with_two_stages() {
         .await;
 
     assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn reloads_around_a_rollback_of_main_and_its_undo() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let dashboard = Dashboard::start(&account).await;
+    journey.note("The operator has planned a rollback of main.");
+    journey.stop_nodes().await;
+    let overview = dashboard.invoke("console", &json!({})).await;
+    journey.show("reload the overview", overview).await;
+
+    let plan = dashboard.invoke("plan", &rollback("main")).await;
+    dashboard.click(&plan, "Apply this plan").await;
+    let overview = dashboard.invoke("console", &json!({})).await;
+    journey.show("apply, and reload", overview).await;
+
+    journey.start_nodes().await;
+    let page = dashboard.open(CLUSTER, "main").await;
+    let refusal = journey.click(&dashboard, &page, "Undo").await.text();
+
+    let stop = "master-a.masters.k8s.example.com --min-size 0 --desired-capacity 0";
+    assert!(refusal.contains(stop), "{refusal}");
+    assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn points_after_two_wipes() {
+    let account = LocalAws::account();
+    let mut journey = wipe(&account).await;
+    for disk in ["segments-3.5", "clean-3.5"] {
+        let blocks = DiskFixture::load(disk).blocks;
+        for volume in journey.plane.kops.volumes() {
+            journey.plane.overwrite(&volume.id, &blocks).await;
+        }
+        journey.scheduled_backup().await;
+    }
+    journey.note("They take writes for an hour, and start anew again.");
+    let dashboard = Dashboard::start(&account).await;
+
+    let page = dashboard.open(CLUSTER, "main").await;
+    let page = journey.show("open main", page).await;
+    let mut buttons = page.buttons().into_iter();
+    let newest = buttons.find(|it| it.label.ends_with(" UTC")).unwrap();
+    journey.click(&dashboard, &page, &newest.label).await;
+
+    assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn point_is_planned_while_members_are_lost() {
+    let account = LocalAws::account();
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
+    let dashboard = Dashboard::start(&account).await;
+    let main = dashboard.open(CLUSTER, "main").await;
+    let mut buttons = main.buttons().into_iter();
+    let point = buttons.find(|it| it.label.ends_with(" UTC")).unwrap();
+    let point = dashboard.click(&main, &point.label).await;
+
+    for lost in ["a", "b"] {
+        for etcd in BOTH {
+            journey.plane.destroy_volumes(etcd, &[lost]).await;
+        }
+        let plan = dashboard.click(&point, "Plan a manual restore").await;
+
+        let mut replacing = plan.buttons();
+        replacing.retain(|it| it.event.to_string().contains(r#""replace":true"#));
+        assert_ne!(replacing, [], "{}", plan.text());
+        for button in replacing {
+            assert!(button.label.contains("discards"), "{}", plan.text());
+        }
+    }
 }

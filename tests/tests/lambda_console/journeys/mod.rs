@@ -8,5 +8,6 @@ mod journey;
 mod left_out;
 mod masks;
 mod out_of_order;
+mod reload;
 mod second_looks;
 mod test_tab;

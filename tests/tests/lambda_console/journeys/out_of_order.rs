@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use insta::assert_snapshot;
+use scenarios::contract::has_warning;
 use scenarios::dashboard::Dashboard;
 use scenarios::{LocalAws, clock};
 use serde_json::json;
 
-use super::second_looks::backed_up_node;
-use super::test_tab::{BOTH, three_nodes};
+use super::second_looks::{backed_up_node, rollback};
+use super::test_tab::{BOTH, three_nodes, total_loss};
 use crate::etcds::CLUSTER;
 use crate::lambda_console::operator::summary;
 
@@ -99,4 +100,23 @@ async fn point_is_planned_again_after_the_nodes_were_stopped() {
     let mut volumes = account.volumes().await.into_iter();
     assert!(volumes.any(|volume| volume.snapshot.is_some()));
     assert_snapshot!(journey.transcript());
+}
+
+#[tokio::test]
+async fn plan_between_the_stages_names_the_unfinished_restore() {
+    let account = LocalAws::account();
+    let (mut journey, _) = total_loss(&account).await;
+    journey.stop_nodes().await;
+    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main,events"});
+    let planned = journey.send("plan", &event).await;
+    journey.send("restore", &planned["apply"]).await;
+    journey.start_nodes().await;
+
+    for event in [event, rollback("main,events"), rollback("main")] {
+        let refused = journey.send("plan", &event).await;
+
+        let id = planned["apply"]["id"].as_str().unwrap();
+        assert!(summary(&refused).contains(id), "{}", summary(&refused));
+        assert!(!has_warning(&refused, "VolumesNotAccepted", &[]));
+    }
 }

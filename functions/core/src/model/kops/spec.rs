@@ -1,12 +1,16 @@
 //! Advice on keeping the kops cluster spec consistent with the volumes.
 
-use etcd_backup_contract::advice::Step;
+use std::collections::BTreeSet;
+
+use etcd_backup_contract::advice::{Step, join};
 use etcd_backup_contract::text;
 
-use super::discovery::{claiming_volumes, live_member_volumes};
+use super::discovery::{claiming_volumes, listed_members, live_member_volumes};
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::{EtcdClusterId, Member, MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
+use crate::model::point::advice::accept_members;
+use crate::model::restore_tags::retirement::decode_saved_tags;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// Returns the size in GiB of the volume that the member had before the `restored` one, which is the
@@ -55,4 +59,61 @@ pub(crate) fn update_volume_size_step(etcd_cluster: &EtcdClusterId, size: u32) -
         commands::kops("edit", cluster, &[]),
     ])
     .with_details("Otherwise `kops update cluster` tries to shrink the volumes and fails")
+}
+
+/// Returns the member lists that the etcd cluster had before it got the `restored` volumes, which are
+/// those of the cluster spec. If no old volume is left, the last backup from before has them.
+pub(crate) fn previous_member_lists(
+    etcd_cluster: &EtcdClusterId,
+    restored: &[&Volume],
+    volumes: &[Volume],
+    backups: &[ManagedSnapshot],
+) -> BTreeSet<BTreeSet<Member>> {
+    let is_replaced = |old: &&Volume| restored.iter().any(|new| old.is_replaced_by(&new.id));
+    let replaced = volumes.iter().filter(is_replaced);
+    let mut lists: BTreeSet<_> = replaced
+        .filter_map(|old| listed_members(&decode_saved_tags(&old.tags)?, etcd_cluster))
+        .collect();
+    if lists.is_empty() {
+        let earlier = backups.iter().filter(|backup| {
+            backup.member_ref.etcd_cluster == *etcd_cluster
+                && restored.iter().all(|new| backup.started <= new.created)
+        });
+        let last = earlier.max_by_key(|backup| backup.started);
+        lists.extend(last.map(|backup| (*backup.members).clone()));
+    }
+    lists
+}
+
+/// Returns the step that gives the cluster spec the `restored` members instead of the `previous` ones.
+pub(crate) fn update_members_step(
+    etcd_cluster: &EtcdClusterId,
+    restored: &BTreeSet<Member>,
+    previous: &BTreeSet<BTreeSet<Member>>,
+) -> Step {
+    let EtcdClusterId { cluster, name } = etcd_cluster;
+    let expected = join(restored);
+    let mut step = Step::new(text![
+        "Before kops runs again, the cluster spec must list these members of `{name}`: \
+         {expected} (`etcdClusters`, `etcdMembers`): ",
+        commands::kops("edit", cluster, &[]),
+    ]);
+    let unknown: BTreeSet<&Member> = previous
+        .iter()
+        .flat_map(|it| it.difference(restored))
+        .collect();
+    if unknown.is_empty() {
+        return step;
+    }
+    if previous.iter().any(|list| list.len() > restored.len()) {
+        step.what.push(text![
+            ". Backups fail until you confirm that there are fewer members, so then ",
+            accept_members(cluster)
+        ]);
+    }
+    step.with_details(format!(
+        "If you keep {} in the spec, kops creates blank volumes for them, and etcd-manager adds \
+         them as new members",
+        join(unknown)
+    ))
 }

@@ -178,6 +178,12 @@ impl Lineage {
         point.is_some_and(|point| point.position.is_some())
     }
 
+    /// Returns whether the point is of an etcd that nobody has accepted, even if a restore has
+    /// discarded it since.
+    pub(crate) fn has_new_etcd_in(&self, slot: Slot) -> bool {
+        self.branch(Some(slot.time())).continuity(slot) == Continuity::Replaced
+    }
+
     /// Returns whether the last backup of these volumes is of an etcd that nobody has accepted.
     pub(crate) fn has_new_etcd_on(
         &self,

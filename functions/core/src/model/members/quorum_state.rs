@@ -45,12 +45,15 @@ impl MembershipHealth<'_> {
     }
 
     /// Returns whether too few volumes are attached for a quorum, and one of the others has no group.
-    /// A `try` cluster never has groups.
     pub(crate) fn lacks_control_plane(&self, signals: HealthSignals<'_>) -> bool {
+        self.has_volume_without_group(signals) && !self.has_quorum_without(self.detached().len())
+    }
+
+    /// Returns whether kops must create a group for a detached volume. A `try` cluster never has any.
+    pub(crate) fn has_volume_without_group(&self, signals: HealthSignals<'_>) -> bool {
         let cluster = &self.etcd_cluster.cluster;
         let mut volumes = self.member_list.volumes.iter();
         volumes.any(|(_, volume)| signals.lacks_group_and_node(cluster, volume))
-            && !self.has_quorum_without(self.detached().len())
             && !is_trial_cluster(cluster.as_str())
     }
 

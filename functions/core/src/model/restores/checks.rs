@@ -11,7 +11,7 @@ use crate::model::ec2::ids::{EtcdCluster, Member};
 use crate::model::ec2::volume::Volume;
 use crate::model::members::MembershipHealth;
 use crate::model::raft::etcdctl::EtcdctlVersion;
-use crate::model::snapshot::ManagedSnapshot;
+use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// The members of one etcd cluster that should be running.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,15 +24,19 @@ pub(crate) struct StartedMembers {
 
 impl StartedMembers {
     /// Returns the members that have a volume.
-    pub(crate) fn with_volumes(health: &MembershipHealth<'_>, backups: &[ManagedSnapshot]) -> Self {
+    pub(crate) fn with_volumes(
+        health: &MembershipHealth<'_>,
+        backups: &[ManagedSnapshot],
+        copies: &[Snapshot],
+    ) -> Self {
         let volumes = &health.member_list.volumes;
         let revision = |volume: &Volume| {
             let source = volume.snapshot.as_ref()?;
-            backups
-                .iter()
-                .find(|it| it.id == *source)?
-                .position()?
-                .revision
+            if let Some(backup) = backups.iter().find(|it| it.id == *source) {
+                return backup.position()?.revision;
+            }
+            let copy = copies.iter().find(|it| it.id == *source)?;
+            copy.to_managed_or_copy()?.position()?.revision
         };
         Self {
             etcd_cluster: health.etcd_cluster.name.clone(),

@@ -1,7 +1,7 @@
 //! Operator steps for when an etcd cluster's current members differ from those in the restored
 //! data.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, Text, join};
 use etcd_backup_contract::text;
@@ -14,7 +14,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags::{Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live_member_volumes;
-use crate::model::point::advice::accept_members;
+use crate::model::kops::spec::update_members_step;
 use crate::model::restore_tags::id::RestoreId;
 
 /// The differences between the members in the cluster spec, as inferred from the volumes, and those
@@ -22,9 +22,8 @@ use crate::model::restore_tags::id::RestoreId;
 #[derive(Debug)]
 pub(crate) struct ChangedMembers<'s> {
     sources: &'s RestoreSources<'s>,
-    /// Current members that are not part of the restored etcd, each with its zone if it has a
-    /// volume.
-    unknown: BTreeMap<Member, Option<Zone>>,
+    /// The zones of the current members that are not part of the restored etcd.
+    unknown_zones: BTreeSet<Zone>,
     /// The distinct member lists in the current volumes' tags. Differing lists can indicate
     /// leftover volumes of removed members.
     member_lists: BTreeSet<BTreeSet<Member>>,
@@ -46,17 +45,12 @@ impl<'s> ChangedMembers<'s> {
         if member_lists.iter().all(|list| *list == sources.expected) {
             return None;
         }
-        let mut unknown = BTreeMap::new();
-        for member in member_lists.iter().flatten() {
-            unknown.insert(member.clone(), None);
-        }
-        for located in current {
-            unknown.insert(located.membership.member, Some(located.zone));
-        }
-        unknown.retain(|member, _| !sources.expected.contains(member));
+        let unknown = current
+            .into_iter()
+            .filter(|located| !sources.expected.contains(&located.membership.member));
         Some(Self {
             sources,
-            unknown,
+            unknown_zones: unknown.map(|located| located.zone).collect(),
             member_lists,
         })
     }
@@ -97,35 +91,16 @@ impl<'s> ChangedMembers<'s> {
     /// current member that is not part of the restored etcd.
     fn has_node(&self, member: &Member, zone: &Zone) -> bool {
         let is_in_spec = self.member_lists.iter().all(|list| list.contains(member));
-        is_in_spec || self.unknown.values().flatten().any(|other| other == zone)
+        is_in_spec || self.unknown_zones.contains(zone)
     }
 
     /// Returns the step to take before kops runs again.
     pub(crate) fn step_after(&self) -> Step {
-        let EtcdClusterId { cluster, name } = &self.sources.etcd_cluster;
-        let expected = join(&self.sources.expected);
-        let step = Step::new(text![
-            "Before kops runs again, the cluster spec must list these members of `{name}`: \
-             {expected} (`etcdClusters`, `etcdMembers`): ",
-            commands::kops("edit", cluster, &[]),
-        ]);
-        if self.unknown.is_empty() {
-            return step;
-        }
-        let unknown = join(self.unknown.keys());
-        let mut step = step.with_details(format!("If you keep {unknown} in the spec, kops creates blank volumes for them, and etcd-manager \
-             adds them as new members"));
-        if self
-            .member_lists
-            .iter()
-            .any(|list| list.len() > self.sources.expected.len())
-        {
-            step.what.push(text![
-                ". Backups fail until you confirm that there are fewer members, so then ",
-                accept_members(cluster)
-            ]);
-        }
-        step
+        update_members_step(
+            &self.sources.etcd_cluster,
+            &self.sources.expected,
+            &self.member_lists,
+        )
     }
 
     /// Returns a warning that describes the membership change and includes both steps.

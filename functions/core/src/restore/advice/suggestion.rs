@@ -7,7 +7,7 @@ use etcd_backup_contract::advice::{Remedy, Text, enabled_flag};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::humanize::etcd_clusters_at_start;
 use etcd_backup_contract::restore::{Event, Mode};
-use etcd_backup_contract::{field, humanize, text};
+use etcd_backup_contract::{field, humanize, printable, text};
 
 use super::advise::Suggestion;
 use super::diagnosis::untagged_volumes;
@@ -18,7 +18,9 @@ use super::other_history;
 use super::typed_minute::ask_about_minute;
 use super::zone_outage;
 use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
+use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::AllowedRisk;
 use crate::restore::selection::selected::RestoreSelection;
@@ -38,10 +40,7 @@ pub(super) fn suggest(
         return advice.map(Suggestion::Other);
     }
     if request.cut_over && is_refused(refusals, RefusalKind::RestoreInProgress) {
-        return Some(Suggestion::Other(text![
-            "To see how to finish or undo that restore, ",
-            Remedy::send(id.event(Mode::List))
-        ]));
+        return Some(Suggestion::Other(finish_other_restore(situation, id)));
     }
     if let Some(question) = ask_about_minute(situation) {
         return Some(question);
@@ -94,6 +93,16 @@ pub(super) fn suggest(
             .or_else(|| move_together(refusals))
             .or_else(|| offer_joint_restore(refusals, situation, others)),
     }
+}
+
+fn finish_other_restore(situation: &Situation<'_>, id: &EtcdClusterId) -> Text {
+    let mut unfinished = restores_in_progress(&situation.observed.volumes);
+    unfinished.retain(|it| it.etcd_cluster == *id && it.id != situation.request.id.as_str());
+    let ids = humanize::format_list(unfinished.iter().map(|it| printable::value(&it.id)));
+    text![
+        "Restore {ids} is not finished. To see how to finish or undo it, ",
+        Remedy::send(id.event(Mode::List))
+    ]
 }
 
 /// Offers to restore `main` together with the others that need it, if the request names no etcd cluster.

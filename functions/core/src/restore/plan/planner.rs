@@ -229,7 +229,11 @@ fn plan_selection(
         warnings.extend(cutover::warnings(&context, &plans));
     }
     let forecast = forecast_acceptance(&context, &plans);
-    if request.cut_over {
+    // An unfinished restore's volumes would show up as duplicates, which nobody needs to fix.
+    let is_blocked = refusals
+        .iter()
+        .any(|it| it.kind == RefusalKind::RestoreInProgress);
+    if request.cut_over && !is_blocked {
         warnings.extend(discovery_warning(&sources.etcd_cluster, &forecast));
     }
 

@@ -18,6 +18,7 @@ use crate::model::restore_tags::retirement::{
     check_merged_tag_count, check_retirable, decode_saved_tags,
 };
 use crate::model::restores::volumes::{find_restored_volumes, undo_event};
+use crate::restore::advice::steps::nodes::AffectedNodes;
 use crate::restore::request::validated::UndoRequest;
 
 /// Returns all refusals for undoing these members.
@@ -26,6 +27,7 @@ pub(super) fn undo_blockers(
     request: &UndoRequest,
     requested_old: &BTreeSet<VolumeId>,
     members: &[MemberUndoPlan],
+    nodes: &AffectedNodes,
 ) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     refusals.extend(partial_undo_refusal(volumes, request, members));
@@ -39,7 +41,7 @@ pub(super) fn undo_blockers(
         refusals.extend(unlisted_old_volume_refusal(volumes, member));
     }
     for member in members {
-        refusals.extend(member.attached_refusal(volumes));
+        refusals.extend(member.attached_refusal(volumes, nodes));
         refusals.extend(member.conflict_refusal(volumes));
         refusals.extend(tag_limit_refusals(volumes, member));
     }

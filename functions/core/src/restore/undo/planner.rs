@@ -45,7 +45,14 @@ pub fn plan_undo(
         nothing_to_undo,
         mut refusals,
     } = partition_members(volumes, request, &requested_old);
-    refusals.extend(undo_blockers(volumes, request, &requested_old, &members));
+    let mut nodes = AffectedNodes::all(observed, &[]);
+    refusals.extend(undo_blockers(
+        volumes,
+        request,
+        &requested_old,
+        &members,
+        &nodes,
+    ));
 
     let mut warnings = observed.warnings.clone();
     warnings.extend(unlisted_old_volume_warnings(
@@ -68,7 +75,6 @@ pub fn plan_undo(
 
     warnings.extend(undo_warnings(etcd_cluster, &members, observed));
     let health = assess(observed, etcd_cluster);
-    let mut nodes = AffectedNodes::all(observed, &[]);
     if let Some(groups) = &observed.groups {
         let zones = members.iter().filter_map(|it| it.zones().next()).collect();
         nodes.add_groups(groups, &etcd_cluster.cluster, &zones);

@@ -78,19 +78,29 @@ pub struct RestoredVolumeOrigin {
 impl MemberUndoPlan {
     /// Returns a refusal if the restored volume is attached. It must then keep its tags, and the
     /// old volume must stay retired.
-    pub(super) fn attached_refusal(&self, volumes: &[Volume]) -> Option<Refusal> {
+    pub(super) fn attached_refusal(
+        &self,
+        volumes: &[Volume],
+        nodes: &AffectedNodes,
+    ) -> Option<Refusal> {
         let volume = volumes
             .iter()
             .find(|volume| self.is_new(&volume.id) && volume.is_attached())?;
-        let message = text![
+        let mut message = text![
             "etcd may be running on ",
             self.member_ref
                 .volume_subject(&volume.id, &volume.attached_to),
-            ". Set each such node's Auto Scaling group to 0, wait until its volumes are \
-             `available`, and ",
-            Remedy::again(),
-            ". An undo loses all writes since the restore",
+            ". An undo loses all writes since the restore. Pause kops and Terraform, and set each \
+             control-plane Auto Scaling group to 0",
         ];
+        let commands = nodes.stop_commands();
+        if !commands.is_empty() {
+            message.push(text![": ", Text::join(commands, ", ")]);
+        }
+        message.push(text![
+            ". Wait until the volumes are `available`, and ",
+            Remedy::again()
+        ]);
         Some(Refusal::new(RefusalKind::VolumeAttached, message))
     }
 
@@ -239,7 +249,7 @@ impl UndoPlan {
         let refusal = self
             .members
             .iter()
-            .find_map(|member| member.attached_refusal(volumes))?;
+            .find_map(|member| member.attached_refusal(volumes, &self.nodes))?;
         Some(refusal.message)
     }
 

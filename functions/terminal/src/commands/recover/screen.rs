@@ -7,7 +7,7 @@ use etcd_backup_core::recover::{Change, EtcdClusterReport, Outcome, Response, Wa
 use jiff::Timestamp;
 
 use crate::command_line::CommandLine;
-use crate::screen::{HeadlineTone, Screen};
+use crate::screen::{HeadlineTone, Screen, volume_count};
 
 /// Renders any `recover` response. `current` is the command that produced it.
 pub(super) fn render(
@@ -60,12 +60,7 @@ fn add_consequences(screen: &mut Screen, response: &Response, now: Timestamp) {
         return;
     }
     let row = |etcd: &EtcdClusterReport| {
-        let lost = if etcd.change == Change::Restore {
-            " LOST"
-        } else {
-            ""
-        };
-        let volumes = format!("{} of {}{lost}", etcd.volumes, etcd.members);
+        let volumes = volume_count(etcd.volumes, etcd.members, etcd.change == Change::Restore);
         let data = etcd
             .describe_new_data(response.way, now)
             .unwrap_or_else(|| "its current volumes".to_owned());

@@ -230,8 +230,14 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
         .partition(|group| group.size.desired == 0);
 
     let members = humanize::members(faults.iter().map(|fault| &fault.member));
+    // A plan leaves no trace, so groups at 0 may be waiting for an apply.
+    let advice = if at_zero.is_empty() {
+        "Do not restore"
+    } else {
+        "If you stopped the nodes for a restore or an undo, continue with that. Otherwise do not restore"
+    };
     let mut sentences = vec![text![
-        "No node is running for {members}. Do not restore: the volumes are still there"
+        "No node is running for {members}. {advice}: the volumes are still there"
     ]];
     for fault in faults {
         if let FaultCause::NodeInactive(node) = &fault.cause {
@@ -240,7 +246,7 @@ fn start_nodes_steps(etcd_cluster: &EtcdClusterId, faults: &[&HealthFault]) -> V
     }
     if !at_zero.is_empty() {
         sentences.push(text![
-            "Unless you are about to apply a restore, start each Auto Scaling group that is at 0: ",
+            "Instead, start each Auto Scaling group that is at 0: ",
             Text::join(at_zero.into_iter().map(ScalingGroup::start_command), ", "),
         ]);
     }

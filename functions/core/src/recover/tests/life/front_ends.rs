@@ -74,13 +74,20 @@ impl ClusterLifecycle {
             ) {
                 return disagrees("the dashboard");
             }
+            let (cautions, steps) = details.health.split_cautions();
+            let cautions = cautions.iter().map(Step::full_text);
+            let shown = Text::from_steps(cautions.chain(steps.first().map(|it| it.what.clone())));
             let alone = Assessment {
                 etcd_clusters: vec![details],
                 copies: Vec::new(),
                 left_out: Vec::new(),
                 warnings: Vec::new(),
             };
-            if !shows_advice(&console::render_overview(&viewer, &alone), &headline, first) {
+            if !shows_advice(
+                &console::render_overview(&viewer, &alone),
+                &headline,
+                &shown,
+            ) {
                 return disagrees("the overview");
             }
 

@@ -122,7 +122,7 @@ impl AffectedNodes {
     /// because a rolled-back member must not connect to a member that kept running.
     pub(super) fn stop_steps(&self, stranded_zones: &BTreeSet<&Zone>) -> Vec<Step> {
         let mut steps = Vec::new();
-        steps.extend(stop_groups_step(&self.control_plane, stranded_zones));
+        steps.extend(stop_groups_step(self, stranded_zones));
         let ungrouped = ungrouped_instances(&self.control_plane);
         if !ungrouped.is_empty() {
             steps.push(Step::new(format!(
@@ -144,6 +144,13 @@ impl AffectedNodes {
             ));
         }
         steps
+    }
+
+    /// Returns the commands that set the running nodes' groups to 0.
+    pub(crate) fn stop_commands(&self) -> Vec<Shell> {
+        let groups = instances_by_group(&self.control_plane).into_iter();
+        let running = groups.filter(|(_, instances)| !instances.is_empty());
+        running.map(|(group, _)| stop_command(group)).collect()
     }
 
     /// Returns the step that starts all nodes of a multi-member etcd cluster.
@@ -189,15 +196,8 @@ impl AffectedNodes {
 
 /// Returns the step that scales the nodes' groups to 0, or `None` if no group has an instance. EC2
 /// may be unable to terminate a node in a stranded zone, so a later step says when to wait for that.
-fn stop_groups_step(nodes: &[ControlPlaneNode], stranded_zones: &BTreeSet<&Zone>) -> Option<Step> {
-    let mut commands = Vec::new();
-    let mut awaited = Vec::new();
-    for (group, instances) in instances_by_group(nodes) {
-        if !instances.is_empty() {
-            commands.push(stop_command(group));
-            awaited.extend(instances);
-        }
-    }
+fn stop_groups_step(affected: &AffectedNodes, stranded_zones: &BTreeSet<&Zone>) -> Option<Step> {
+    let (nodes, commands) = (&affected.control_plane, affected.stop_commands());
     if commands.is_empty() {
         return None;
     }
@@ -206,6 +206,7 @@ fn stop_groups_step(nodes: &[ControlPlaneNode], stranded_zones: &BTreeSet<&Zone>
          to 0: ",
         Text::join(commands, ", ")
     ]);
+    let mut awaited: Vec<_> = instances_by_group(nodes).into_values().flatten().collect();
     for node in nodes {
         if stranded_zones.contains(&node.zone) {
             awaited.retain(|instance| **instance != node.instance);
