@@ -88,7 +88,7 @@ async fn reloads_around_a_rollback_of_main_and_its_undo() {
 }
 
 #[tokio::test]
-async fn points_after_two_wipes() {
+async fn only_the_point_before_two_wipes_is_shown_as_good() {
     let account = LocalAws::account();
     let mut journey = wipe(&account).await;
     for disk in ["segments-3.5", "clean-3.5"] {
@@ -98,16 +98,22 @@ async fn points_after_two_wipes() {
         }
         journey.scheduled_backup().await;
     }
-    journey.note("They take writes for an hour, and start anew again.");
     let dashboard = Dashboard::start(&account).await;
 
-    let page = dashboard.open(CLUSTER, "main").await;
-    let page = journey.show("open main", page).await;
-    let mut buttons = page.buttons().into_iter();
-    let newest = buttons.find(|it| it.label.ends_with(" UTC")).unwrap();
-    journey.click(&dashboard, &page, &newest.label).await;
+    let page = dashboard.open(CLUSTER, "main").await.text();
 
-    assert_snapshot!(journey.transcript());
+    let rows: Vec<&str> = page.lines().filter(|it| it.contains(" UTC> | ")).collect();
+    let states = rows.iter().filter_map(|row| row.split(" | ").nth(1));
+    let states: Vec<&str> = states.collect();
+    let replaced = "replaced data";
+    assert_eq!(states, [replaced, replaced, replaced, "verified"]);
+    for row in &rows {
+        assert_eq!(
+            row.contains("last point before"),
+            !row.contains(replaced),
+            "{row}"
+        );
+    }
 }
 
 #[tokio::test]

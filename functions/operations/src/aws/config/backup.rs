@@ -60,6 +60,7 @@ impl EnvConfig for BackupConfig {
         variable::SNAPSHOT_RATE,
         variable::COPY_FROM_REGION,
     ];
+    const METRIC_VARIABLES: &[EnvVariable] = &[variable::VERIFY];
 
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration> {
         let mut reader = ConfigReader::new(lookup);

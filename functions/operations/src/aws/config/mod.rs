@@ -42,6 +42,7 @@ mod tests {
             read.into_inner(),
             C::VARIABLES
                 .iter()
+                .chain(C::METRIC_VARIABLES)
                 .chain(SharedConfig::VARIABLES)
                 .map(|variable| variable.name.to_owned())
                 .collect()

@@ -17,6 +17,8 @@ use jiff::SignedDuration;
 pub trait EnvConfig: Debug + Sized {
     /// The variables that this configuration reads, excluding those of [`SharedConfig`].
     const VARIABLES: &[EnvVariable];
+    /// Further variables that affect only the deployed function's metrics, and so get no CLI flag.
+    const METRIC_VARIABLES: &[EnvVariable] = &[];
 
     /// Reads the configuration. `lookup` returns a variable's value, or `None` if it is unset.
     fn read(lookup: impl Fn(&str) -> Option<String>) -> Result<Self, InvalidConfiguration>;
