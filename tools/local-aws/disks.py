@@ -42,9 +42,10 @@ def post_disks(owner: Account, disk: dict[str, str]) -> dict[str, Any]:
     return {"is_known": blocks is not None}
 
 
-def put_disks(owner: Account, disk: dict[str, str]) -> dict[str, Any]:
-    """Remembers the disk of this snapshot."""
+def put_disks(owner: Account, disk: dict[str, Any]) -> dict[str, Any]:
+    """Remembers the disk that was put into this snapshot. Any other block is left over from the snapshot's volume."""
     [snapshot] = [found for each in ebs_backends[owner.id].values() if (found := each.snapshots.get(disk["id"]))]
+    snapshot.blocks = {index: snapshot.blocks[index] for index in disk["indexes"]}
     DISKS[disk["content"]] = {index: copy(block) for index, block in snapshot.blocks.items()}
     return {}
 

@@ -14,7 +14,8 @@ impl LocalAccount {
     /// Sets a snapshot's contents. Each distinct disk is uploaded only once, because uploads
     /// dominate the run time.
     pub async fn put_disk(&self, snapshot: &str, disk: &SparseBlocks) {
-        let request = json!({"id": snapshot, "content": fingerprint(disk)});
+        let indexes: Vec<_> = disk.keys().collect();
+        let request = json!({"id": snapshot, "content": fingerprint(disk), "indexes": indexes});
         if disk.is_empty() || self.control.post("disks", &request).await["is_known"] == true {
             return;
         }
