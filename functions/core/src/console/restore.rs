@@ -299,12 +299,17 @@ fn undo_button(viewer: &ViewContext, result: &RestoreResult, style: ButtonStyle)
 fn render_members(part: &RestoreResult, outcome: Outcome) -> Markup {
     let members = &part.members;
     let planned = outcome == Outcome::Planned;
+    let no_source = if outcome == Outcome::Undone {
+        "none"
+    } else {
+        "nothing: this member only loses its volume"
+    };
     let id = |id: &Option<String>, fallback: &str| html! { @match id { Some(id) => span class="id" { (id) }, None => (fallback) } };
     let rows = html! {
         @for member in members {
             tr {
                 td { (member.member) }
-                td { (id(&member.snapshot, "nothing: this member only loses its volume")) }
+                td { (id(&member.snapshot, no_source)) }
                 td { (member.zone.as_deref().unwrap_or_default()) }
                 td { (id(&member.old_volume, "none")) }
                 td { (id(&member.new_volume, if planned { "planned" } else { "none" })) }

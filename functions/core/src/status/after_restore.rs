@@ -18,7 +18,8 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::kops::spec::{
-    increased_size, previous_member_lists, update_members_step, update_volume_size_step,
+    increased_size, previous_member_lists, revert_members_step, update_members_step,
+    update_volume_size_step,
 };
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
 use crate::model::members::MembershipHealth;
@@ -180,19 +181,38 @@ fn undo_steps(
         .map(|it| it.health)
         .collect();
     all.sort_by_key(|health| health.etcd_cluster.main_first());
-    let (mut started, mut members) = (Vec::new(), Vec::new());
+    let (mut started, mut revert_members, mut imports) = (Vec::new(), Vec::new(), Vec::new());
     for health in all {
         let undone = recently_undone(health, now);
-        if !undone.is_empty() {
-            // No backup shows how far the old volumes had got.
-            started.push(StartedMembers::with_volumes(health, &[], &[]));
+        if undone.is_empty() {
+            continue;
         }
-        members.extend(undone);
+        // No backup shows how far the old volumes had got.
+        started.push(StartedMembers::with_volumes(health, &[], &[]));
+        let switched = undone.iter().map(|member| (member.withdrawn, member.old));
+        revert_members.extend(revert_members_step(&health.etcd_cluster, switched));
+        // Terraform was also told to forget the members that got no restored volume.
+        for (member, volume) in &health.member_list.volumes {
+            imports.push((member_ref(health, member), &volume.id));
+        }
     }
     let revert_imports =
-        revert_imports_step(members.iter().map(|it| (&it.member_ref, Some(&it.old.id))));
+        revert_imports_step(imports.iter().map(|(member, id)| (member, Some(*id))));
     let cluster = &report.etcd_cluster.cluster;
-    steps_after_start(cluster, report.etcdctl, &started, revert_imports).into()
+    steps_after_start(
+        cluster,
+        report.etcdctl,
+        &started,
+        revert_members,
+        revert_imports,
+    )
+}
+
+fn member_ref(health: &MembershipHealth<'_>, member: &Member) -> MemberRef {
+    MemberRef {
+        etcd_cluster: health.etcd_cluster.clone(),
+        member: member.clone(),
+    }
 }
 
 /// The closing steps start and replace the shared nodes, and let kops create volumes.
@@ -293,15 +313,14 @@ fn terraform_commands(
     previous: &BTreeSet<BTreeSet<Member>>,
     now: Timestamp,
 ) -> Vec<Shell> {
-    let member_ref = |member: &Member| MemberRef {
-        etcd_cluster: health.etcd_cluster.clone(),
-        member: member.clone(),
-    };
     let mut commands = Vec::new();
     let mut restored = recently_restored(&health.member_list, now);
     restored.sort_by(|(left, _), (right, _)| left.cmp(right));
     for (member, volume) in &restored {
-        commands.extend(reimport_commands(&member_ref(member), volume.id.as_str()));
+        commands.extend(reimport_commands(
+            &member_ref(health, member),
+            volume.id.as_str(),
+        ));
     }
     let mut without_volume: BTreeSet<&Member> = previous.iter().flatten().collect();
     for (member, _) in &health.member_list.volumes {
@@ -310,7 +329,7 @@ fn terraform_commands(
     commands.extend(
         without_volume
             .into_iter()
-            .map(|it| state_rm_command(&member_ref(it))),
+            .map(|it| state_rm_command(&member_ref(health, it))),
     );
     commands
 }

@@ -221,6 +221,12 @@ impl<'a> HealthAssessor<'a> {
             cautions.extend(healths.find_map(|it| partial_undo_step(it, self.listing, now)));
         }
         cautions.extend(self.left_out_step(on_nodes));
+        if report.has_closing_steps && report.has_unlisted_members {
+            // The members that the restore has removed look lost until a backup accepts that.
+            cautions.push(Step::new(
+                "Keep kops paused until the cluster spec has only the members that now have a volume",
+            ));
+        }
         report.caution_count = cautions.len();
         report.steps.splice(0..0, cautions);
     }

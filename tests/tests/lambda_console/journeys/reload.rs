@@ -169,19 +169,25 @@ async fn only_main_to_larger_volume() -> Vec<String> {
     lost_after_reload(&account, &applied).await
 }
 
-async fn across_growth() -> Vec<String> {
-    let account = LocalAws::account();
-    let mut journey = backed_up_node(&account).await;
-    let mut event = rollback("main,events");
-    event["at"] = json!(clock::now().to_string());
-    event["allow_rollback"] = json!(true);
+/// Adds two members. Returns the event that rolls back to before that.
+async fn grow(account: &LocalAccount, journey: &Journey<'_>) -> Value {
     let added = KopsCluster::builder(CLUSTER).zones(["eu-central-1b", "eu-central-1c"]);
-    let added = added.create(&account).await;
+    let added = added.create(account).await;
     let members = ["a", "b", "c"].map(str::to_owned);
     for volume in journey.plane.kops.volumes().chain(added.volumes()) {
         let grown = tags::kops(CLUSTER, &volume.etcd, &volume.member, &members);
         account.tag(&volume.id, &grown).await;
     }
+    let mut event = rollback("main,events");
+    event["at"] = json!(clock::now().to_string());
+    event["allow_rollback"] = json!(true);
+    event
+}
+
+async fn across_growth() -> Vec<String> {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let event = grow(&account, &journey).await;
     journey.scheduled_backup().await;
 
     let applied = stop_and_apply(&mut journey, &event).await;
@@ -193,6 +199,9 @@ async fn across_growth() -> Vec<String> {
     if !status["etcd_clusters"].to_string().contains("etcdMembers") {
         lost.push("etcdMembers, once the node runs".to_owned());
     }
+    let dashboard = Dashboard::start(&account).await;
+    let overview = dashboard.invoke("console", &json!({})).await.text();
+    assert!(overview.contains("Keep kops paused"), "{overview}");
     lost
 }
 
@@ -253,4 +262,22 @@ async fn status_and_overview_repeat_the_steps_of_an_apply() {
 
     lost.retain(|(_, sentences)| !sentences.is_empty());
     assert!(lost.is_empty(), "{lost:#?}");
+}
+
+#[tokio::test]
+async fn undo_across_growth_puts_the_members_back_in_the_spec_and_in_terraform() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    let event = grow(&account, &journey).await;
+    let applied = stop_and_apply(&mut journey, &event).await;
+
+    let undone = journey.send("restore", &applied["undo"]).await;
+    let status = journey.send("plan", &json!({})).await;
+
+    for steps in [&undone["next_steps"], &status["etcd_clusters"]] {
+        for words in ["`main`: a, b, c", "import aws_ebs_volume.c-etcd-main"] {
+            let is_repeated = steps.to_string().contains(words);
+            assert!(is_repeated, "{words}: {}", journey.transcript());
+        }
+    }
 }

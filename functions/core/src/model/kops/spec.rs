@@ -85,6 +85,23 @@ pub(crate) fn previous_member_lists(
     lists
 }
 
+/// Returns the step that reverts the spec's members after an undo, if the restore had changed them.
+/// `switched` has each restored volume, with the old volume that takes its place.
+pub(crate) fn revert_members_step<'v>(
+    etcd_cluster: &EtcdClusterId,
+    switched: impl IntoIterator<Item = (&'v Volume, &'v Volume)>,
+) -> Option<Step> {
+    // Either volume may be retired, depending on how far the undo has got.
+    let members = |volume: &Volume| {
+        listed_members(&volume.tags, etcd_cluster)
+            .or_else(|| listed_members(&decode_saved_tags(&volume.tags)?, etcd_cluster))
+    };
+    switched.into_iter().find_map(|(restored, old)| {
+        let (restored, old) = (members(restored)?, members(old)?);
+        (restored != old).then(|| update_members_step(etcd_cluster, &old, &[restored].into()))
+    })
+}
+
 /// Returns the step that gives the cluster spec the `restored` members instead of the `previous` ones.
 pub(crate) fn update_members_step(
     etcd_cluster: &EtcdClusterId,

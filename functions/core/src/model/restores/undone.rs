@@ -23,7 +23,6 @@ use crate::model::restore_tags::retirement::was_retired_from;
 
 /// A member that an undo has taken off its restored volume.
 pub(crate) struct UndoneMember<'a> {
-    pub member_ref: MemberRef,
     pub withdrawn: &'a Volume,
     pub undone_at: Timestamp,
     /// The older volume that the member uses again.
@@ -48,12 +47,7 @@ pub(crate) fn recently_undone<'a>(
         if let Some((undone_at, withdrawn)) = withdrawn.max_by_key(|(time, _)| *time)
             && now.duration_since(undone_at) < REPEATED_FOR
         {
-            let member_ref = MemberRef {
-                etcd_cluster: id.clone(),
-                member: member.clone(),
-            };
             undone.push(UndoneMember {
-                member_ref,
                 withdrawn,
                 undone_at,
                 old,
@@ -85,19 +79,20 @@ pub(crate) fn steps_after_start(
     cluster: &Cluster,
     etcdctl: EtcdctlVersion,
     started: &[StartedMembers],
+    revert_members: Vec<Step>,
     revert_imports: Step,
-) -> [Step; 4] {
+) -> Vec<Step> {
     let replace_workers = Step::new(text![
         "If etcd ran on the restored volumes, replace the worker nodes. They have cached revisions \
          that no longer apply. ",
         validate_and_roll(cluster, commands::replace_workers(cluster))
     ]);
-    [
-        Step::new(check_etcd(etcdctl, started)),
-        revert_imports,
-        resume_kops_step(cluster, &BTreeSet::new()),
-        replace_workers,
-    ]
+    let mut steps = vec![Step::new(check_etcd(etcdctl, started))];
+    steps.extend(revert_members);
+    steps.push(revert_imports);
+    steps.push(resume_kops_step(cluster, &BTreeSet::new()));
+    steps.push(replace_workers);
+    steps
 }
 
 /// Returns the step for operators who have put the restored volumes into Terraform's state, given

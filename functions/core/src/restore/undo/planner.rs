@@ -2,6 +2,7 @@
 //! tag that they had.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
@@ -21,6 +22,7 @@ use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::volume_etcd_cluster;
+use crate::model::kops::spec::revert_members_step;
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::restores::joint::{other_undo_events, undo_events_around};
 use crate::restore::advice::steps::nodes::AffectedNodes;
@@ -79,7 +81,12 @@ pub fn plan_undo(
         let zones = members.iter().filter_map(|it| it.zones().next()).collect();
         nodes.add_groups(groups, &etcd_cluster.cluster, &zones);
     }
+    let switched = members.iter().filter_map(|member| {
+        let old = find_old_volumes(slice::from_ref(member), volumes).next()?;
+        Some((member.new_volume(volumes)?, old))
+    });
     Ok(UndoPlan {
+        revert_members: revert_members_step(etcd_cluster, switched),
         layout: health.layout,
         etcdctl: health.etcdctl,
         lost_others: lost_others(observed, etcd_cluster),

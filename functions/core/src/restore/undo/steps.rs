@@ -72,6 +72,10 @@ pub(crate) fn steps_after_undo(plans: &[&UndoPlan]) -> Steps {
             cluster,
             first.etcdctl,
             &reinstated,
+            plans
+                .iter()
+                .filter_map(|it| it.revert_members.clone())
+                .collect(),
             revert_imports,
         ));
     }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Text};
+use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::findings::Layout;
 use etcd_backup_contract::restore::Event;
@@ -38,6 +38,8 @@ pub struct UndoPlan {
     pub warnings: Vec<Warning>,
     /// The control-plane nodes to start afterwards.
     pub(crate) nodes: AffectedNodes,
+    /// The change to the cluster spec, if the restored etcd had other members.
+    pub(crate) revert_members: Option<Step>,
     /// Why the old volumes may not have the wanted data, if there is a reason.
     pub(crate) may_start_empty: Option<&'static str>,
     /// The events that take the cluster's other etcd clusters off their restored volumes.

@@ -193,7 +193,10 @@ fn describe_rollback(id: &EtcdClusterId, rollback: RevisionRollback) -> String {
         from - to,
         newest.readable(),
     );
-    format!("{name} rolls back by at least {lost} revisions, from {from} at {newest} to about {to}")
+    let revisions = if lost == 1 { "revision" } else { "revisions" };
+    format!(
+        "{name} rolls back by at least {lost} {revisions}, from {from} at {newest} to about {to}"
+    )
 }
 
 fn first_stage_revision(sources: &RestoreSources<'_>, stages: &Stages) -> Option<i64> {
