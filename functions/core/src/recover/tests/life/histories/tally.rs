@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use super::History;
 use super::known_failures::known_failures;
 use super::replay::Script;
+use super::steps::Backup;
 use super::undecidable::Undecidable;
 use super::violation::{Fault, Violation};
 
@@ -114,5 +115,24 @@ impl Tally {
             "\n{}",
             [titles.clone(), examples].concat().join("\n")
         );
+    }
+}
+
+#[test]
+fn deletion_is_counted_if_it_is_excused_and_fails_otherwise() {
+    for (reason, is_excused) in [
+        (Undecidable::SameIds, true),
+        (Undecidable::UnrecordedSwitch, false),
+    ] {
+        let mut history = History::new(1, Backup::Verified);
+        history.note(reason);
+        let deletion = Violation {
+            kind: Fault::PrunedWanted,
+            ..Violation::default()
+        };
+        let mut tally = Tally::default();
+
+        assert_eq!(tally.add(&history, vec![deletion]), is_excused);
+        assert_eq!(tally.excused_deletions.contains_key(&reason), is_excused);
     }
 }
