@@ -41,7 +41,7 @@ macro_rules! config {
             .timeout_config(
                 $service::config::timeout::TimeoutConfig::builder()
                     .disable_connect_timeout()
-                    .operation_timeout($crate::wait::HANG_TIMEOUT)
+                    .operation_timeout($crate::wait::hang_timeout())
                     .build(),
             )
             .endpoint_url($url)
@@ -61,6 +61,8 @@ pub struct LocalAccount {
 
 impl LocalAccount {
     pub(crate) fn new(url: &str, id: &str) -> Self {
+        // A test of many cases creates an account for each, so the limit is for one case.
+        crate::wait::watch_scenario();
         Self::connect(url, id, REGION)
     }
 
@@ -175,7 +177,7 @@ impl LocalAccount {
     }
 
     /// Returns an SDK client for the EBS direct APIs.
-    pub(crate) fn ebs(&self) -> &aws_sdk_ebs::Client {
+    pub fn ebs(&self) -> &aws_sdk_ebs::Client {
         &self.ebs
     }
 

@@ -19,6 +19,7 @@ mod demo;
 mod etcds;
 mod export;
 mod failing_actions;
+mod hang_detection;
 mod hung;
 mod ignored_snapshots;
 mod invalid_settings;

@@ -22,7 +22,7 @@ use proptest::sample::select;
 use proptest::test_runner::{Config, RngAlgorithm, TestError, TestRng, TestRunner};
 use scenarios::fault_injection::FaultProfile;
 use scenarios::resources::RecordedCall;
-use scenarios::{FaultInjection, LocalAccount, LocalAws};
+use scenarios::{FaultInjection, LocalAccount, LocalAws, wait};
 use serde_json::json;
 
 /// The number of cases that run concurrently.
@@ -101,7 +101,9 @@ impl SequenceTest {
         };
         thread::scope(|scope| {
             for _ in 0..THREADS {
-                scope.spawn(|| std::iter::from_fn(|| schedule.next()).for_each(check_seed));
+                let check_seeds = || std::iter::from_fn(|| schedule.next()).for_each(check_seed);
+                let thread = wait::scenario_thread();
+                thread.spawn_scoped(scope, check_seeds).unwrap();
             }
         });
         let tally = tally.0.into_inner().unwrap();
@@ -172,7 +174,9 @@ fn run_in_new_thread<F: Future<Output = ModelCheckResult>>(
         let mut runtime = tokio::runtime::Builder::new_current_thread();
         runtime.enable_all().build().unwrap().block_on(case())
     };
-    thread::scope(|scope| scope.spawn(run).join()).unwrap_or_else(|reason| resume_unwind(reason))
+    let thread = wait::scenario_thread();
+    let result = thread::scope(|scope| thread.spawn_scoped(scope, run).unwrap().join());
+    result.unwrap_or_else(|reason| resume_unwind(reason))
 }
 
 /// Prints an invocation's calls and response if `MODEL_TELL` is set.

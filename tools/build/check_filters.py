@@ -15,8 +15,8 @@ from pathlib import Path
 
 # The targets that must run every test that is not ignored.
 MAIN_TARGETS = ["test", "test-long"]
-# These ignored tests are started by other tests, to measure the memory of one process.
-SUBPROCESSES = {"measured", "history::measured", "objects::measured", "objects::changed"}
+# These ignored tests are started by other tests, because they need a process of their own.
+SUBPROCESSES = {"measured", "history::measured", "objects::measured", "objects::changed", "hang_detection::hangs"}
 LIBRARY = "lib"
 
 

@@ -170,7 +170,7 @@ impl TestFunction {
         let started = tokio::select! {
             started = api.wait_for_init() => started,
             status = process.wait_for_exit() => Err(format!("the process exited immediately: {status}")),
-            () = tokio::time::sleep(wait::HANG_TIMEOUT) => {
+            () = tokio::time::sleep(wait::hang_timeout()) => {
                 Err("the process never polled for an event".to_owned())
             }
         };

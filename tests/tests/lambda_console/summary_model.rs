@@ -78,7 +78,9 @@ fn invariants_hold_when_following_summaries() {
     for &(number, case) in &cases {
         let mut transcript = Vec::new();
         // A thread of its own gives the case a new clock, and lets the others run if it fails.
-        let result = thread::scope(|scope| scope.spawn(|| run(case, &mut transcript)).join());
+        let run_case = || run(case, &mut transcript);
+        let thread = scenarios::wait::scenario_thread();
+        let result = thread::scope(|scope| thread.spawn_scoped(scope, run_case).unwrap().join());
         if result.is_err() || env::var_os("MODEL_TELL").is_some() {
             eprintln!("MODEL_SEED={number} {case:?}\n{}\n", transcript.join("\n"));
         }

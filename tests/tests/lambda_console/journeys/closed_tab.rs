@@ -251,33 +251,49 @@ fn point_of(snapshot: &SimulatedSnapshot) -> &str {
     &snapshot.tags["etcd-backup/recovery-point"]
 }
 
-#[tokio::test]
-async fn slow_closing_the_tab_after_any_response_changes_nothing() {
-    for story in [
-        Story::RollbackAndUndo,
-        Story::TotalLoss,
-        Story::TotalLossFromSnapshot,
-        Story::ProtokubeFromSnapshot,
-        Story::Wipe,
-    ] {
-        let account = LocalAws::account();
-        let mut attentive = Operator::new(&account, story).await;
-        attentive.run().await;
-        let (expected, responses) = (attentive.state().await, attentive.responses);
+async fn assert_closing_the_tab_after_any_response_changes_nothing(story: Story) {
+    let account = LocalAws::account();
+    let mut attentive = Operator::new(&account, story).await;
+    attentive.run().await;
+    let (expected, responses) = (attentive.state().await, attentive.responses);
 
-        for after in 1..=responses {
-            for way in [WayBack::EmptyEvent, WayBack::Dashboard] {
-                let account = LocalAws::account();
-                let mut operator = Operator::new(&account, story).await;
-                operator.closes_after = Some((after, way));
-                operator.run().await;
-                assert_eq!(
-                    operator.state().await,
-                    expected,
-                    "{}",
-                    operator.journey.transcript()
-                );
-            }
+    for after in 1..=responses {
+        for way in [WayBack::EmptyEvent, WayBack::Dashboard] {
+            let account = LocalAws::account();
+            let mut operator = Operator::new(&account, story).await;
+            operator.closes_after = Some((after, way));
+            operator.run().await;
+            assert_eq!(
+                operator.state().await,
+                expected,
+                "{}",
+                operator.journey.transcript()
+            );
         }
     }
+}
+
+#[tokio::test]
+async fn slow_rollback_and_undo_survives_a_closed_tab() {
+    assert_closing_the_tab_after_any_response_changes_nothing(Story::RollbackAndUndo).await;
+}
+
+#[tokio::test]
+async fn slow_total_loss_survives_a_closed_tab() {
+    assert_closing_the_tab_after_any_response_changes_nothing(Story::TotalLoss).await;
+}
+
+#[tokio::test]
+async fn slow_total_loss_from_a_snapshot_survives_a_closed_tab() {
+    assert_closing_the_tab_after_any_response_changes_nothing(Story::TotalLossFromSnapshot).await;
+}
+
+#[tokio::test]
+async fn slow_protokube_restore_from_a_snapshot_survives_a_closed_tab() {
+    assert_closing_the_tab_after_any_response_changes_nothing(Story::ProtokubeFromSnapshot).await;
+}
+
+#[tokio::test]
+async fn slow_restore_after_a_wipe_survives_a_closed_tab() {
+    assert_closing_the_tab_after_any_response_changes_nothing(Story::Wipe).await;
 }

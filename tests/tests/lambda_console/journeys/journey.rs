@@ -10,7 +10,7 @@ use scenarios::{LocalAccount, RunningFunction, TestFunction, clock, events, wait
 use serde_json::{Value, json};
 
 use super::masks::Names;
-use crate::lambda_console::operator::{Invocation, summary};
+use crate::lambda_console::operator::{Invocation, MAX_INVOCATIONS, summary};
 
 const WIDTH: usize = 120;
 
@@ -81,6 +81,7 @@ impl<'a> Journey<'a> {
 
     /// Sends the event that the response's summary names.
     pub(super) async fn follow(&mut self, response: &Value) -> Value {
+        assert!(self.sent < MAX_INVOCATIONS, "{}", self.transcript());
         let next = Invocation::named_in(response);
         let next = next.unwrap_or_else(|| panic!("{}", self.transcript()));
         self.send(&next.function, &next.event).await
@@ -89,7 +90,6 @@ impl<'a> Journey<'a> {
     /// Follows the summaries up to the last stage, and stops and starts the nodes when they say so.
     pub(super) async fn follow_to_end(&mut self, mut response: Value) -> Value {
         while Invocation::named_in(&response).is_some() {
-            assert!(self.sent < 20, "{}", self.transcript());
             if summary(&response).contains("to stop the control-plane nodes") {
                 self.stop_nodes().await;
             }

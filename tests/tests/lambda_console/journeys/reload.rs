@@ -12,7 +12,7 @@ use super::test_tab::{BOTH, three_nodes, total_loss};
 use crate::copy::regions::seed_standby;
 use crate::copy::standby_function;
 use crate::etcds::CLUSTER;
-use crate::lambda_console::operator::Invocation;
+use crate::lambda_console::operator::{Invocation, MAX_INVOCATIONS};
 
 /// The beginnings of an apply's sentences that the status words differently, and its own words.
 const REWORDED: [(&str, &str); 8] = [
@@ -241,7 +241,10 @@ async fn failover() -> Vec<String> {
     let plan = TestFunction::plan().in_standby().account(&standby);
     let plan = plan.start().await;
     let mut response = plan.invoke(json!({})).await.unwrap();
+    let mut sent = 1;
     while response["apply"].is_null() {
+        assert!(sent < MAX_INVOCATIONS, "{response:#}");
+        sent += 1;
         let next = Invocation::named_in(&response).unwrap();
         response = plan.invoke(next.event).await.unwrap();
     }

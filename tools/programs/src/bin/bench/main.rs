@@ -30,9 +30,12 @@ mod undelete;
 mod verify;
 
 use std::process::ExitCode;
+use std::time::Duration;
 
 #[tokio::main]
 async fn main() -> ExitCode {
+    // A recovery with real boot times takes longer than any test.
+    scenarios::wait::set_hang_timeout(Duration::from_hours(1));
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let targets_met = match arguments.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         ["backup", binary] => backup::bench(binary).await,

@@ -25,10 +25,10 @@ use std::error::Error;
 use std::panic;
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use lab::{ClonedSet, EtcdLab};
-use scenarios::LocalAws;
+use scenarios::{LocalAws, wait};
 use tally::{ExperimentResults, SetResults};
 
 /// A result whose error is a user-facing message.
@@ -48,6 +48,8 @@ async fn main() -> ExitCode {
             info.payload_as_str().unwrap_or("a panic")
         );
     }));
+    // An experiment with real etcd takes longer than any test.
+    wait::set_hang_timeout(Duration::from_hours(1));
     match Box::pin(prove()).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
