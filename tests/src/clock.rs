@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 
-use jiff::{RoundMode, SignedDuration, Timestamp, TimestampRound, Unit};
+use jiff::Timestamp;
 use tokio::time::Instant;
 
 use self::idleness::ClockParticipants;
@@ -55,20 +55,14 @@ pub(crate) fn simulate(local_aws: u32) -> PathBuf {
     directory
 }
 
-/// Returns the start time of every simulated clock: ten minutes past the next full hour. This keeps
-/// scenarios from crossing into the next backup slot by chance, and exposes accidental use of the
-/// system clock.
+/// Returns the start time of every simulated clock, so that no scenario depends on when it runs.
+///
+/// It is far from the end of a backup slot, a day, a week and a month, which a scenario therefore
+/// crosses only on purpose. It is far ahead of the system clock, which exposes accidental use of
+/// that clock.
 pub fn start_time() -> Timestamp {
-    static START: LazyLock<Timestamp> = LazyLock::new(|| {
-        let up = TimestampRound::new()
-            .smallest(Unit::Hour)
-            .mode(RoundMode::Ceil);
-        Timestamp::now()
-            .round(up)
-            .expect("the time should be in range")
-            + SignedDuration::from_mins(10)
-    });
-    *START
+    const WEDNESDAY_NOON: &str = "2070-06-11T12:10:00Z";
+    WEDNESDAY_NOON.parse().expect("the time should be valid")
 }
 
 /// Returns the scenario's current wall-clock time.

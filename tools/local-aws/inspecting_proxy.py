@@ -6,7 +6,7 @@ Forwards all traffic to 127.0.0.1:PORT, writes the CA certificate to FOLDER/auth
 import asyncio
 import ssl
 import sys
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from ipaddress import ip_address
 from pathlib import Path
 
@@ -20,12 +20,13 @@ HOST = "127.0.0.1"
 
 def create_tls_context(folder: Path) -> ssl.SSLContext:
     ca_key, proxy_key = (ec.generate_private_key(ec.SECP256R1()) for _ in range(2))
-    now, day = datetime.now(UTC), timedelta(days=1)
+    # The certificates must be valid by the system clock, and by a simulated one that is decades ahead.
+    valid_from, valid_until = datetime(2000, 1, 1, tzinfo=UTC), datetime(2200, 1, 1, tzinfo=UTC)
 
     def certificate(name: str, key: ec.EllipticCurvePrivateKey, extension: x509.ExtensionType) -> bytes:
         issuer, subject = (x509.Name.from_rfc4514_string(f"CN={cn}") for cn in ("authority", name))
         builder = x509.CertificateBuilder(
-            issuer, subject, key.public_key(), x509.random_serial_number(), now - day, now + day
+            issuer, subject, key.public_key(), x509.random_serial_number(), valid_from, valid_until
         )
         return builder.add_extension(extension, False).sign(ca_key, hashes.SHA256()).public_bytes(Encoding.PEM)
 

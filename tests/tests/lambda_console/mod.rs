@@ -8,6 +8,7 @@ mod incident;
 mod journeys;
 mod late_start;
 mod late_undo;
+mod midnight;
 mod new_etcd;
 mod next_steps;
 mod one_member;

@@ -48,13 +48,15 @@ async fn demo() {
     } else {
         LocalAws::real_time_account
     };
+    // The first account starts the simulated clock.
+    let first_account = new_account();
     let this_hour = TimestampRound::new()
         .smallest(Unit::Hour)
         .mode(RoundMode::Floor);
     let this_hour = clock::now()
         .round(this_hour)
         .expect("the time should be in range");
-    main_job::show(&new_account(), this_hour).await;
+    main_job::show(&first_account, this_hour).await;
     whole_cluster::show(&new_account(), this_hour).await;
     recoveries::show(&new_account(), this_hour).await;
     standby::show(&new_account(), this_hour).await;
