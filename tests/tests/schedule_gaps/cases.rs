@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use scenarios::{LocalAws, clock};
+use scenarios::{LocalAws, clock, events};
 use serde_json::{Value, json};
 
 use super::ledger::Writes;
@@ -87,7 +87,9 @@ async fn restored_point_is_held_if_no_snapshot_shows_the_blank_volumes() {
     site.plane.kops_update().await;
     let denial = account.fail_next("CreateSnapshot").always();
     denial.with_error("UnauthorizedOperation", 403).await;
-    site.write_and_back_up("failed").await;
+    clock::skip(Duration::from_hours(1));
+    let tick = events::scheduled(&clock::now().to_string());
+    site.backup.invoke(tick).await.unwrap_err();
     account.clear_faults().await;
 
     site.restore_from(json!({})).await;

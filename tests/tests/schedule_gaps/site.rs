@@ -87,22 +87,33 @@ impl<'a> Site<'a> {
         }
     }
 
-    /// Runs this hour's scheduled backup, which fails if a member lacks a volume, and verifies its
-    /// snapshots. Returns the point's time.
+    /// Runs this hour's scheduled backup, which must take a snapshot of each volume in use, and
+    /// verifies them. Returns the point's time.
     pub(crate) async fn back_up(&self) -> String {
         self.update_ledger().await;
         let now = clock::now().as_second();
         let slot = jiff::Timestamp::from_second(now - now % HOUR).unwrap();
         let slot = slot.to_string();
-        let _ = self.backup.invoke(events::scheduled(&slot)).await;
+        let volumes = self.live_volumes().await;
+        let result = self.backup.invoke(events::scheduled(&slot)).await;
         self.update_ledger().await;
 
-        let mut notifications = Vec::new();
-        for snapshot in self.account.snapshots().await {
-            if snapshot.tags.get("etcd-backup/recovery-point") == Some(&slot) {
-                notifications.push(events::snapshot_notification(&snapshot.id, "succeeded"));
-            }
+        if let Err(error) = &result {
+            let lacks_volume = volumes.len() < ALL_MEMBERS.len();
+            assert!(lacks_volume, "{error}");
+            assert_eq!(error.error_type, "BackupIncomplete", "{error}");
         }
+        let mut snapshots = self.account.snapshots().await;
+        snapshots.retain(|it| it.tags.get("etcd-backup/recovery-point") == Some(&slot));
+        for volume in &volumes {
+            let is_backed_up = snapshots.iter().any(|it| it.volume == *volume);
+            assert!(is_backed_up, "{volume} has no snapshot: {result:#?}");
+        }
+
+        let notifications: Vec<_> = snapshots
+            .iter()
+            .map(|snapshot| events::snapshot_notification(&snapshot.id, "succeeded"))
+            .collect();
         if !notifications.is_empty() {
             let batch = events::sqs_batch(&notifications);
             self.verify.invoke(batch).await.unwrap();
