@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use scenarios::disk::{BLOCK_SIZE, SparseBlocks};
 use scenarios::{KopsCluster, LocalAws, RawSnapshot, RawVolume, tags};
 
 #[tokio::test]
@@ -169,6 +170,28 @@ async fn snapshots_can_be_seeded_for_deleted_volumes() {
         ("999988887777", "vol-0bbbbbbbbbbbbbbbb")
     );
     assert_eq!(snapshots[1].start_time.to_string(), "2026-11-22T04:00:00Z");
+}
+
+/// Simulated AWS remembers each disk for later scenarios. With another disk's WAL in it, their
+/// members would hold their elections in the wrong file, and never seem to have a leader.
+#[tokio::test]
+async fn remembered_disk_has_no_block_of_the_volume_that_it_first_replaced() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder("k8s.example.com").etcd(["main"]);
+    let plane = cluster.single_node().create(&account).await.start().await;
+    // No other scenario uses this disk, so this is its first upload.
+    let disk = SparseBlocks::from([(1000, vec![7; BLOCK_SIZE])]);
+    plane.overwrite(plane.kops.volume("main", "a"), &disk).await;
+
+    let blank = RawVolume::in_zone("eu-central-1a").create(&account).await;
+    let request = account.ec2().create_snapshot().volume_id(blank);
+    let snapshot = request.send().await.unwrap().snapshot_id.unwrap();
+    account.put_disk(&snapshot, &disk).await;
+
+    let request = account.ebs().list_snapshot_blocks().snapshot_id(snapshot);
+    let blocks = request.send().await.unwrap().blocks.unwrap();
+    let indexes: Vec<_> = blocks.iter().map(|block| block.block_index).collect();
+    assert_eq!(indexes, [Some(1000)]);
 }
 
 #[tokio::test]
