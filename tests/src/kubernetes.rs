@@ -201,6 +201,8 @@ impl LocalKubernetes {
             ("HOME", "."),
             ("KUBECONFIG", "config"),
             ("ETCDCTL_ENDPOINTS", &self.etcd),
+            // These short-lived Go programs have small heaps, which need not be collected as often.
+            ("GOGC", "300"),
         ];
         shell
             .args(["-c", line])

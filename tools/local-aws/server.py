@@ -22,10 +22,7 @@ from http.server import BaseHTTPRequestHandler
 from pathlib import Path
 from socketserver import TCPServer, ThreadingMixIn
 
-# Importing moto makes many objects and no garbage.
-gc.set_threshold(100_000)
-
-from botocore.loaders import JSONFileLoader  # noqa: E402
+from botocore.loaders import JSONFileLoader
 
 # moto reads these when it is imported. Its default images would add 1,301 snapshots of other owners.
 os.environ["MOTO_EC2_LOAD_DEFAULT_AMIS"] = "false"

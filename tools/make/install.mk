@@ -15,11 +15,17 @@ export STACK_PYTHON := $(STACK)/bin/python
 # Creates a Python environment with exactly the listed packages. uv takes seconds where pip takes minutes. Hash checking
 # requires every package to be pinned, including transitive dependencies.
 UV := $(INSTALLED)/pins
-environment = python3 -m venv --without-pip $(@D) && $(UV)/bin/uv pip sync --quiet --require-hashes --python $(@D) $<
+PYTHON ?= python3
+PYTHON_STARTUP := tools/pins/startup.pth
+define environment
+$(PYTHON) -m venv --clear --without-pip $(@D)
+$(UV)/bin/uv pip sync --quiet --require-hashes --python $(@D) $(filter %.txt,$^)
+cp $(PYTHON_STARTUP) $(@D)/lib/python*/site-packages
+endef
 
 local-aws: $(VENV)/.ready ## Installs the local AWS
 
-$(VENV)/.ready: tools/local-aws/requirements.txt | $(UV)/.ready
+$(VENV)/.ready: tools/local-aws/requirements.txt $(PYTHON_STARTUP) | $(UV)/.ready
 	@echo "Setting up the local AWS (moto) in $(VENV) ..."
 	@$(environment)
 	@touch $@
@@ -38,7 +44,7 @@ $(INSTALLED)/checkov/.ready: tools/stack/requirements-checkov.txt
 $(INSTALLED)/release/.ready: tools/stack/requirements-release.txt
 $(INSTALLED)/emulator/.ready: tools/emulator/requirements.txt
 
-$(STACK)/.ready $(INSTALLED)/checkov/.ready $(INSTALLED)/release/.ready $(INSTALLED)/emulator/.ready: | $(UV)/.ready
+$(STACK)/.ready $(INSTALLED)/checkov/.ready $(INSTALLED)/release/.ready $(INSTALLED)/emulator/.ready: $(PYTHON_STARTUP) | $(UV)/.ready
 	@echo "Setting up $(notdir $(@D)) tools in $(@D) ..."
 	@$(environment)
 	@touch $@

@@ -1,7 +1,7 @@
 # The steps of `make test`, and the tests that need more than the local AWS or more time.
 
 .PHONY: build-tests scenarios run-scenarios unit-tests long-scenarios long-checks test-etcd test-kubernetes test-console dashboard soak
-.PHONY: check-clock check-filters report-skipped lint-tools slowest test-terraform test-public-objects
+.PHONY: check-clock check-filters report-skipped lint-tools slowest test-servers test-terraform test-public-objects
 
 # Scenarios are mostly CPU-bound, and each running scenario needs its own local AWS.
 TEST_THREADS := 6
@@ -88,6 +88,9 @@ ETCD_3_5 ?= $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd
 $(INSTALLED)/fixtures/etcd-3.5/usr/bin/etcd:
 	@command -v apt-get >/dev/null || { echo "Name an etcd 3.5: make test-etcd ETCD_3_5=/path/to/etcd"; exit 1; }
 	@bash -ec 'tools=$(INSTALLED)/fixtures; source tools/fixtures/tools.sh; etcd trixie 3.5'
+
+# Installs the servers of the next three targets in advance.
+test-servers: $(ETCD) $(ETCD_3_1) $(ETCD_3_2) $(ETCD_3_3) $(ETCD_3_5) $(KUBERNETES)/kube-apiserver $(OLD_KUBERNETES)/kube-apiserver
 
 WITH_ETCDS = ETCD=$(ETCD) ETCD_3_1=$(ETCD_3_1) ETCD_3_2=$(ETCD_3_2) ETCD_3_3=$(ETCD_3_3) ETCD_3_5=$(ETCD_3_5)
 
