@@ -39,6 +39,11 @@ const CASES: [(Tagging, &[&str]); 4] = [
     (Tagging::Kops, &["a", "b", "c"]),
 ];
 
+/// Returns a time for a scheduled event. A backup for the current hour would stop when it ends.
+fn an_hour_ago() -> Timestamp {
+    Timestamp::now() - SignedDuration::from_hours(1)
+}
+
 struct MotoCluster<'a> {
     account: &'a LocalAccount,
     name: String,
@@ -210,11 +215,11 @@ async fn functions_back_up_prune_restore_and_undo() {
                 .await
         };
 
-        let now = Timestamp::now();
+        let last_run = an_hour_ago();
         let mut backups = Vec::new();
         // No node has the volumes, so scheduled pruning lags by two points.
         for hours in [4, 3, 2, 1, 0] {
-            let time = now - SignedDuration::from_hours(hours);
+            let time = last_run - SignedDuration::from_hours(hours);
             backups.push(
                 send(&backup, events::scheduled(&time.to_string()))
                     .await
@@ -311,10 +316,10 @@ async fn standby_copies_and_prunes() {
         run.await.unwrap()
     };
 
-    let now = Timestamp::now();
+    let last_run = an_hour_ago();
     let mut newest = Value::Null;
     for hours in [1, 0] {
-        let time = now - SignedDuration::from_hours(hours);
+        let time = last_run - SignedDuration::from_hours(hours);
         newest = send(&backup, events::scheduled(&time.to_string())).await;
         send(&copy, json!({})).await;
     }
@@ -346,7 +351,7 @@ async fn standby_restores_copies_and_undoes() {
         let run = function.invoke_with_timeout(Duration::from_mins(15), event);
         run.await.unwrap()
     };
-    let taken = send(&backup, events::scheduled(&Timestamp::now().to_string())).await;
+    let taken = send(&backup, events::scheduled(&an_hour_ago().to_string())).await;
     let copied = send(&copy, json!({})).await;
 
     // Without snapshot blocks, `verify` cannot find the members' start order.

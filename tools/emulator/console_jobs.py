@@ -8,6 +8,7 @@ from emulator import TWO_DAYS_AGO, EmulatorTestCase
 from protokube import MEMBERS, resource_tags
 from recorded_cluster import ETCD_TAG, PROTOKUBE, Layout, RecordedCluster
 from running_stack import Json, RunningStack
+from waiting import time_for_backup
 
 VERIFY_SWEEP = "cron(30 * * * ? *)"
 SINGLE_MEMBER = ("a",)
@@ -69,7 +70,7 @@ class ConsoleJobs:
         self.originals = self.cluster.mounted()
         self.test.reset_clock()
 
-        point = datetime.now(UTC).strftime("%Y-%m-%dT%H:00:00Z")
+        point = time_for_backup().strftime("%Y-%m-%dT%H:00:00Z")
         self.stack.run_hourly_backup(point)
         by_volume = {snapshot["volume"]: snapshot["id"] for snapshot in self.test.control("GET", "snapshots")}
         self.snapshots = {member: by_volume[volume["VolumeId"]] for member, volume in self.originals.items()}

@@ -1,14 +1,12 @@
 """Tests a new stack's scheduled readiness checks, with the state bucket in another region."""
 
-from datetime import UTC, datetime
-
 from clone import Clone
 from emulator import DEFAULT_REGION, STATE_STORE, TWO_DAYS_AGO, EmulatorTestCase
 from manual import enable_recover
 from protokube import CLUSTER, Cluster
 from running_stack import NAME, RunningStack
 from subscriber import Subscriber
-from waiting import wait_until
+from waiting import time_for_backup, wait_until
 
 RECOVER_CHECK = "cron(35 9 * * ? *)"
 
@@ -32,7 +30,7 @@ class Readiness(EmulatorTestCase):
         schedules = [rule["ScheduleExpression"] for rule in rules if rule.get("ScheduleExpression")]
         self.assertEqual(len(schedules), 6)
         for schedule in schedules:
-            stack.run_schedule(schedule, datetime.now(UTC).isoformat())
+            stack.run_schedule(schedule, time_for_backup().isoformat())
         rollback = {"cluster": CLUSTER, "etcd_cluster": "main", "replace": True}
         self.assertEqual(stack.send("restore:check", rollback)["outcome"], "ready")
         apply = stack.send("recover", rollback)["apply"]

@@ -39,8 +39,9 @@ pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> Dashboar
             .etcd(["main"]);
         healthy.push(new_cluster.create(&account).await);
     }
+    let now = Timestamp::now();
     for age in point_ages(long_history) {
-        let slot = slot(age)?;
+        let slot = slot(now, age)?;
         for etcd in ["main", "events"] {
             vary_point(cluster.verified_point(etcd, &slot), age).await;
         }
@@ -131,8 +132,8 @@ fn vary_point(builder: PastPointBuilder<'_>, age: i64) -> PastPointBuilder<'_> {
     }
 }
 
-/// Returns the start of the hour `hours` hours ago.
-pub(crate) fn slot(hours: i64) -> DashboardResult<String> {
-    let now = Timestamp::now().as_second();
+/// Returns the start of the hour `hours` hours before `now`.
+pub(crate) fn slot(now: Timestamp, hours: i64) -> DashboardResult<String> {
+    let now = now.as_second();
     Ok((Timestamp::from_second(now - now % 3600)? - SignedDuration::from_hours(hours)).to_string())
 }

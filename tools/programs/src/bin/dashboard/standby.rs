@@ -40,7 +40,7 @@ pub(crate) async fn restore_in_browser(account: &LocalAccount, directory: &str) 
 /// Copies one recovery point of each etcd cluster to the standby region.
 async fn seed_copies(account: &LocalAccount) -> DashboardResult<ExpectedVolumes> {
     let cluster = KopsCluster::builder(CLUSTER).create(account).await;
-    let point = slot(1)?;
+    let point = slot(jiff::Timestamp::now(), 1)?;
     for etcd in ["main", "events"] {
         cluster.verified_point(etcd, &point).await;
     }
