@@ -13,7 +13,7 @@ mod idleness;
 mod preload;
 mod shared;
 
-use std::cell::OnceCell;
+use std::cell::{Cell, OnceCell};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, LazyLock};
 use std::time::Duration;
@@ -27,8 +27,17 @@ use self::shared::SharedClock;
 /// How often a condition is checked in real time.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// The default start of a simulated clock, so that no scenario depends on when it runs.
+///
+/// It is far from the end of a backup slot, a day, a week and a month, which a scenario therefore
+/// crosses only on purpose. It is far ahead of the system clock, which exposes accidental use of
+/// that clock.
+const WEDNESDAY_MIDDAY: &str = "2070-06-11T12:10:00Z";
+
 thread_local! {
     static SIMULATED: OnceCell<Arc<SharedClock>> = const { OnceCell::new() };
+    static START_TIME: Cell<Timestamp> =
+        Cell::new(WEDNESDAY_MIDDAY.parse().expect("the time should be valid"));
 }
 
 fn simulated() -> Option<Arc<SharedClock>> {
@@ -55,14 +64,15 @@ pub(crate) fn simulate(local_aws: u32) -> PathBuf {
     directory
 }
 
-/// Returns the start time of every simulated clock, so that no scenario depends on when it runs.
-///
-/// It is far from the end of a backup slot, a day, a week and a month, which a scenario therefore
-/// crosses only on purpose. It is far ahead of the system clock, which exposes accidental use of
-/// that clock.
+/// Returns the time at which the scenario's simulated clock starts.
 pub fn start_time() -> Timestamp {
-    const WEDNESDAY_NOON: &str = "2070-06-11T12:10:00Z";
-    WEDNESDAY_NOON.parse().expect("the time should be valid")
+    START_TIME.get()
+}
+
+/// Starts the scenario's simulated clock at `time`, for data that a real program has just written.
+pub fn start_at(time: Timestamp) {
+    assert!(!is_simulated(), "the clock should not have started yet");
+    START_TIME.set(time);
 }
 
 /// Returns the scenario's current wall-clock time.

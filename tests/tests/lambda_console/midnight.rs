@@ -1,4 +1,4 @@
-//! The main job across midnight. All other scenarios start at noon.
+//! The main job across midnight.
 
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use axum::Router;
 use axum::body::Bytes;
 use axum::http::{Method, StatusCode, Uri};
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use scenarios::cli::TestShell;
 use scenarios::disk::SparseBlocks;
 use scenarios::kubernetes::{KubernetesOptions, LocalKubernetes};
@@ -181,6 +181,8 @@ impl Incident {
 #[ignore = "needs Kubernetes"]
 async fn no_fault_restores_the_state_of_the_last_backup() {
     let incident = Incident::record().await;
+    // The API server has dated the deletion, which must be less than a day old.
+    clock::start_at(Timestamp::now() + SignedDuration::from_mins(10));
     let offer = fail_each_action(async |fault| Box::pin(incident.undelete(fault)).await).await;
     assert_eq!(offer.data["login"], r#""rotated""#, "{offer:?}");
 }

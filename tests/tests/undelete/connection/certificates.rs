@@ -168,7 +168,7 @@ async fn invalid_issuer_receives_no_credentials() {
         .await;
     // Create a CA with the same subject as `ca` but a different key.
     fixture
-        .sh("openssl req -x509 -key client.key -subj /CN=ca -out namesake.pem")
+        .sh("openssl req -x509 -key client.key -subj /CN=ca -days 60000 -out namesake.pem")
         .await;
     cases.extend([
         KubeconfigCase::refused("a chain that is too long", "UnknownIssuer")
