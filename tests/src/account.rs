@@ -61,7 +61,7 @@ pub struct LocalAccount {
 
 impl LocalAccount {
     pub(crate) fn new(url: &str, id: &str) -> Self {
-        // A test of many cases creates an account for each, so the limit is for one case.
+        // Each account restarts the limit, so `make soak` and `GAPS=all` can try many cases.
         crate::wait::watch_scenario();
         Self::connect(url, id, REGION)
     }

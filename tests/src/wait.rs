@@ -1,5 +1,8 @@
 //! Waits with a timeout. The timeout only turns a hang into a failure, so no test should rely on
 //! it.
+//!
+//! A hang in real time exits the process with the scenario's name. After a mere panic, each further
+//! case or test with the same hang would wait just as long, and CI would end without a report.
 
 use std::cell::Cell;
 use std::io::{self, Write};
@@ -25,21 +28,19 @@ pub(crate) fn hang_timeout() -> Duration {
     *HANG_TIMEOUT.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Changes the longest wait in real time for the whole process, such as a benchmark.
+/// Changes the longest wait in real time. Benchmarks use this to raise it.
 pub fn set_hang_timeout(timeout: Duration) {
     *HANG_TIMEOUT.lock().unwrap_or_else(PoisonError::into_inner) = timeout;
 }
 
-/// Awaits `work`, panicking on timeout. `description` completes the message "gave up waiting until
-/// …".
+/// Awaits `work` with a timeout. `description` completes the message "gave up waiting until …".
 pub async fn with_timeout<T>(description: &str, work: impl Future<Output = T>) -> T {
     let timeout = hang_timeout();
     let result = tokio::time::timeout(timeout, work).await;
-    result.unwrap_or_else(|_| panic!("{}", timeout_message(description, timeout)))
+    result.unwrap_or_else(|_| exit_after_hang(&scenario_name(), description, timeout))
 }
 
-/// Runs a blocking call with a timeout. The call cannot be canceled, so a timeout exits the
-/// process.
+/// Runs a blocking call with a timeout.
 pub fn blocking<T>(description: &str, work: impl FnOnce() -> T) -> T {
     let _watchdog = Watchdog::start(description, hang_timeout());
     work()
@@ -48,7 +49,7 @@ pub fn blocking<T>(description: &str, work: impl FnOnce() -> T) -> T {
 /// Exits the process unless this thread ends, or calls this again, in time. That catches the hangs
 /// that no wait covers, such as an endless loop.
 ///
-/// The limit is a little longer than a wait's, because a panic lets the other scenarios finish.
+/// The limit is a little longer than a wait's, so that an early wait can report what it waited for.
 pub(crate) fn watch_scenario() {
     let watchdog = Watchdog::start("the scenario ends", hang_timeout() * 11 / 10);
     SCENARIO_WATCHDOG.set(Some(watchdog));
@@ -72,17 +73,22 @@ struct Watchdog {
 impl Watchdog {
     fn start(description: &str, timeout: Duration) -> Self {
         let (cancel, canceled) = mpsc::channel();
-        let (name, message) = (scenario_name(), timeout_message(description, timeout));
+        let (name, description) = (scenario_name(), description.to_owned());
         thread::spawn(move || {
             if canceled.recv_timeout(timeout) == Err(RecvTimeoutError::Timeout) {
-                // Write to stderr directly, because the test runner would capture `eprintln!`
-                // output and never show it.
-                let _ = writeln!(io::stderr(), "{name} FAILED: {message}");
-                process::exit(1);
+                exit_after_hang(&name, &description, timeout);
             }
         });
         Self { _cancel: cancel }
     }
+}
+
+fn exit_after_hang(scenario: &str, description: &str, timeout: Duration) -> ! {
+    let message = timeout_message(description, timeout);
+    // Write to stderr directly, because the test runner would capture `eprintln!` output and never
+    // show it.
+    let _ = writeln!(io::stderr(), "{scenario} FAILED: {message}");
+    process::exit(1)
 }
 
 fn timeout_message(description: &str, timeout: Duration) -> String {
