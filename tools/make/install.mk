@@ -18,7 +18,7 @@ UV := $(INSTALLED)/pins
 PYTHON ?= python3
 PYTHON_STARTUP := tools/pins/startup.pth
 define environment
-$(PYTHON) -m venv --clear --without-pip $(@D)
+test -x $(@D)/bin/python || $(PYTHON) -m venv --without-pip $(@D)
 $(UV)/bin/uv pip sync --quiet --require-hashes --python $(@D) $(filter %.txt,$^)
 cp $(PYTHON_STARTUP) $(@D)/lib/python*/site-packages
 endef

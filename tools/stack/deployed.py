@@ -4,7 +4,6 @@ parameters and optionally a region, as JSON. The answer is a line with the resul
 moto only makes the resources that it supports, but this script resolves the properties of all.
 """
 
-import gc
 import json
 import logging
 import os
@@ -125,8 +124,6 @@ def put_what_is_there(parameters: dict[str, str], region: str) -> None:
 
 
 if __name__ == "__main__":
-    # Python would otherwise search all of moto's objects for garbage again and again.
-    gc.set_threshold(100_000)
     answers = {}
     for line in sys.stdin:
         if line not in answers:
