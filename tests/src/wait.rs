@@ -16,8 +16,8 @@ use crate::clock;
 /// The longest wait for a condition, by the scenario's clock.
 const CONDITION_TIMEOUT: Duration = Duration::from_mins(20);
 
-/// The longest wait in real time. It is over three times as long as the slowest test takes in CI,
-/// and short enough for CI to report a hang.
+/// The longest wait in real time. It should be at least three times as long as the slowest test
+/// takes in CI, and short enough for CI to report a hang.
 static HANG_TIMEOUT: Mutex<Duration> = Mutex::new(Duration::from_mins(10));
 
 thread_local! {
