@@ -9,6 +9,7 @@ mod journeys;
 mod late_start;
 mod late_undo;
 mod midnight;
+mod named_time;
 mod new_etcd;
 mod next_steps;
 mod one_member;

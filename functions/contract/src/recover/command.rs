@@ -20,9 +20,9 @@ pub struct Recover {
     /// The lost member to replace, instead of recovering the control plane.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replace_member: Option<String>,
-    /// The point in time to roll back to.
+    /// The point in time to roll back to. It has no seconds if the operator typed none.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub at: Option<Timestamp>,
+    pub at: Option<String>,
     /// How fast EBS loads the blocks of the new volumes, in MiB/s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub initialization_rate: Option<u32>,
@@ -45,6 +45,14 @@ pub struct Recover {
     /// Whether to stop working nodes even if an Auto Scaling group is failing to launch new ones.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub allow_launch_failures: bool,
+}
+
+impl Recover {
+    /// Returns the time in `at`.
+    #[must_use]
+    pub fn time(&self) -> Option<Timestamp> {
+        self.at.as_ref()?.parse().ok()
+    }
 }
 
 /// Formats the full command line. None of the names need shell quoting.

@@ -55,7 +55,7 @@ impl From<Recover> for Event {
             cluster: flags.cluster,
             etcd_cluster: flags.etcd_cluster,
             replace_member: flags.replace_member,
-            at: flags.at.map(|at| at.to_string()),
+            at: flags.at,
             replace: flags.replace.then_some(true),
             again: flags.again.then_some(true),
             undo: flags.undo.then_some(true),

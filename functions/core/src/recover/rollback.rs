@@ -47,7 +47,11 @@ pub(super) fn rollback_command<'n>(
         .collect();
     Some(Recover {
         etcd_cluster: Some(names.join(",")),
-        at: wanted.iter().map(|(_, time)| *time).max(),
+        at: wanted
+            .iter()
+            .map(|(_, time)| time)
+            .max()
+            .map(ToString::to_string),
         ..commands::recover(&observed.cluster)
     })
 }

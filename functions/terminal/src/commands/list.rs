@@ -267,7 +267,7 @@ fn add_next_step(screen: &mut Screen, result: &ListResult, session: &CliSession)
     let roll_back = Recover {
         cluster: Some(point.cluster.clone()),
         etcd_cluster: Some(point.etcd_cluster.clone()),
-        at: Some(point.recovery_point),
+        at: Some(point.recovery_point.to_string()),
         replace: true,
         ..Recover::default()
     };

@@ -191,9 +191,11 @@ impl CliCommand for PlanCommand {
         let typed_at = std::mem::replace(&mut saved.at, saved_at);
         // Every plan is a dry run, so suggested commands have no flag for it.
         saved.dry_run = None;
-        let next_at = session.parse_time_field(field!(restore.next_at), self.next_at.as_deref())?;
         // A flag takes precedence over the same field in the file.
-        saved.next_at = next_at.or(saved.next_at);
+        if let Some(input) = &self.next_at {
+            let time = session.parse_time(field!(restore.next_at), input, time::now())?;
+            saved.next_at = Some(format_as_typed(input, time));
+        }
         let mut event = self.into_event().or(saved);
         if event.at.is_some() && is_new_cutover(&event) {
             check_rollback_time(typed_at.as_deref(), time::now())

@@ -24,6 +24,7 @@ use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::scheduled_copy::copies_by_region;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
+use crate::model::time_input::format_as_minute;
 
 /// One region's scheduled copies of an etcd cluster, and how this region's data relates to them.
 #[derive(Clone)]
@@ -133,9 +134,8 @@ impl DataCatalog {
         }
         let branch = self.lineage.branch(request.as_of());
         if branch.restored_copy().is_some() && local.continuity(&branch) == Continuity::Replaced {
-            // etcd was wiped straight after a failover, and the new one has run for over a day.
-            let is_chosen = request.limit == Some(local.time);
-            return (!is_chosen).then_some(HistoryChoice::Both(copies));
+            // etcd was wiped straight after a failover, and the operator may want the new one.
+            return (!request.chooses(local.time)).then_some(HistoryChoice::Both(copies));
         }
         match self.wanted_region(copies, request) {
             WantedRegion::This | WantedRegion::ProbablyThis => None,
@@ -209,10 +209,7 @@ impl CopiedHistory {
             ..DataRequest::default()
         });
         let plan = Event {
-            at: within_limit
-                .as_ref()
-                .and(limit)
-                .map(|limit| limit.to_string()),
+            at: within_limit.as_ref().and(limit).map(format_as_minute),
             ..self.plan_event(id)
         };
         let best = within_limit.or_else(|| self.catalog.recommend(&DataRequest::default()));

@@ -3,11 +3,13 @@
 use etcd_backup_contract::advice::{Precondition, Text};
 use etcd_backup_contract::humanize::etcd_clusters;
 use etcd_backup_contract::{field, text};
+use jiff::Timestamp;
 
 use super::{Answer, AnswerKind, DataCatalog, DataRequest, Recommendation};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::advice::accept_data;
+use crate::model::point::time_limit::describe_time_limit;
 
 impl DataCatalog {
     /// Returns whether a plan of `best` asks this question, now or after a verification.
@@ -16,8 +18,8 @@ impl DataCatalog {
         best: &Recommendation<'_>,
         wanted: &DataRequest,
     ) -> bool {
-        let has_rival = self.lineage.branch(wanted.as_of()).rival().is_some();
-        best.rival.is_some() || (best.is_searching && has_rival)
+        let contenders = wanted.contenders(&self.lineage.branch(wanted.as_of()));
+        best.rival.is_some() || (best.is_searching && !contenders.is_empty())
     }
 }
 
@@ -27,6 +29,8 @@ pub(crate) struct DataQuestion<'a> {
     pub names: Vec<&'a EtcdCluster>,
     /// Newest first.
     pub options: Vec<DataOption>,
+    /// The time that the operator gave, if any.
+    pub limit: Option<Timestamp>,
     /// Whether the first option is a new etcd that has run for less than a day.
     pub is_recent: bool,
 }
@@ -47,8 +51,9 @@ impl DataQuestion<'_> {
         if !self.names.is_empty() {
             question.push(text![" for ", etcd_clusters(&self.names)]);
         }
-        question.push(text![": ", self.describe_times()]);
-        if self.options.iter().any(|it| !it.acceptances.is_empty()) {
+        let until = describe_time_limit(self.limit);
+        question.push(text!["{until}: ", self.describe_times()]);
+        if self.limit.is_none() && self.options.iter().any(|it| !it.acceptances.is_empty()) {
             question.push(text![
                 ". ",
                 field!(backup.accept_data),
@@ -57,7 +62,9 @@ impl DataQuestion<'_> {
         }
 
         let mut options: Vec<Text> = self.options.iter().map(DataOption::describe).collect();
-        if self.is_recent {
+        if self.limit.is_some() {
+            question.push(". A new etcd may be empty");
+        } else if self.is_recent {
             question.push(". The new etcd has run for less than a day, and may be empty");
             options.rotate_left(1);
             // With more options, the earlier data is a question of its own.
@@ -107,7 +114,11 @@ impl DataOption {
         let mut steps = Vec::new();
         if let Some(restore) = &self.restore {
             let time = Slot::at(self.answer.time).readable();
-            steps.push(text!["For the data until {time}, ", restore]);
+            let data = match self.answer.kind {
+                AnswerKind::NewEtcd => "new etcd's data",
+                AnswerKind::LeftBehind | AnswerKind::Replaced => "data",
+            };
+            steps.push(text!["For the {data} until {time}, ", restore]);
         }
         if !self.acceptances.is_empty() {
             steps.push(text![

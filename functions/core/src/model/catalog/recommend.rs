@@ -11,6 +11,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::lineage::usable::Suitability;
 use crate::model::lineage::{Branch, Continuity};
 use crate::model::raft::quorum;
+use crate::model::time_input::TypedMinute;
 
 /// What the operator has fixed and permitted, however they asked. The default asks for the newest
 /// data.
@@ -18,6 +19,11 @@ use crate::model::raft::quorum;
 pub(crate) struct DataRequest {
     /// The time after which they want no data.
     pub limit: Option<Timestamp>,
+    /// Whether they gave `limit` for this etcd cluster. They may then mean any new etcd that had begun
+    /// by that time, however briefly it ran.
+    pub is_limit_given: bool,
+    /// The minute of `limit`, if they typed no seconds.
+    pub minute: Option<TypedMinute>,
     /// The time of the data that they named, or that an earlier response chose for them. Nothing
     /// newer is preferred to it, because that may hold the very changes that they want to undo.
     pub named: Option<Timestamp>,
@@ -36,6 +42,30 @@ impl DataRequest {
         Self {
             declines_verification: true,
             ..Self::default()
+        }
+    }
+
+    /// Asks for the data up to the time that the operator gave, if any.
+    pub(crate) fn up_to(limit: Option<Timestamp>, minute: Option<TypedMinute>) -> Self {
+        Self {
+            limit,
+            is_limit_given: limit.is_some(),
+            minute,
+            ..Self::default()
+        }
+    }
+
+    /// Returns whether the limit is this exact time, which chooses its point whatever that holds.
+    pub(crate) fn chooses(&self, time: Timestamp) -> bool {
+        self.limit == Some(time) && self.minute.is_none()
+    }
+
+    /// Returns the branch's new etcds that the operator may want instead of the earlier data.
+    pub(crate) fn contenders<'a>(&self, branch: &Branch<'a>) -> Vec<Branch<'a>> {
+        if self.is_limit_given {
+            branch.new_etcds().collect()
+        } else {
+            branch.rivals().collect()
         }
     }
 
@@ -69,7 +99,8 @@ impl Recommendation<'_> {
     }
 }
 
-/// The question that a new etcd opens if it ran for more than a day, and nobody has accepted it.
+/// The question that a new etcd opens until somebody accepts it. It must have run for more than a
+/// day, or have begun by the time that the operator gave.
 #[derive(Debug, Clone)]
 pub(crate) struct Rival {
     /// Newest first. There are at least two.
@@ -110,14 +141,14 @@ impl DataCatalog {
         self.recommend_among(|_| true, request)
     }
 
-    pub(super) fn recommend_among(
+    pub(crate) fn recommend_among(
         &self,
         is_eligible: impl Fn(&DataEntry) -> bool,
         request: &DataRequest,
     ) -> Option<Recommendation<'_>> {
         let branch = self.lineage.branch(request.as_of());
         let best = self.best_in(&branch, &is_eligible, request);
-        if branch.rival().is_none() {
+        if request.contenders(&branch).is_empty() {
             return best;
         }
         let mut choices = self.alternatives(&branch, &is_eligible, request);
@@ -134,8 +165,7 @@ impl DataCatalog {
             (answer, best)
         }));
         let (mut answers, mut data): (Vec<_>, Vec<_>) = choices.into_iter().unzip();
-        // The operator answers the question with a point's exact time.
-        if let Some(chosen) = answers.iter().position(|it| request.limit == Some(it.time)) {
+        if let Some(chosen) = answers.iter().position(|it| request.chooses(it.time)) {
             return Some(data.swap_remove(chosen));
         }
         let best = data.pop()?;
@@ -155,27 +185,26 @@ impl DataCatalog {
     }
 
     /// Returns the answers other than the replaced data, even if points must be verified first.
-    pub(crate) fn other_answers(&self) -> Vec<Answer> {
-        let branch = self.lineage.branch(None);
-        let choices = self.alternatives(&branch, |_| true, &DataRequest::default());
+    pub(crate) fn other_answers(&self, request: &DataRequest) -> Vec<Answer> {
+        let branch = self.lineage.branch(request.as_of());
+        let choices = self.alternatives(&branch, |_| true, request);
         choices.into_iter().map(|(answer, _)| answer).collect()
     }
 
-    /// Returns the best point of each rival, and of each long run that was left behind.
+    /// Returns the best point of each contender, and of each long run that was left behind.
     fn alternatives(
         &self,
         branch: &Branch<'_>,
         is_eligible: impl Fn(&DataEntry) -> bool,
         request: &DataRequest,
     ) -> Vec<(Answer, Recommendation<'_>)> {
-        let rivals = branch
-            .rivals()
-            .map(|rival| (AnswerKind::NewEtcd, rival.first_of_new_etcd(), rival));
+        let new_etcds = request.contenders(branch).into_iter();
+        let new_etcds = new_etcds.map(|new| (AnswerKind::NewEtcd, new.first_of_new_etcd(), new));
         let left_behind = branch.left_behind().into_iter();
         let left_behind =
             left_behind.map(|(first, left)| (AnswerKind::LeftBehind, Some(first), left));
         let mut choices: Vec<(Answer, Recommendation<'_>)> = Vec::new();
-        for (kind, first, branch) in rivals.chain(left_behind) {
+        for (kind, first, branch) in new_etcds.chain(left_behind) {
             let is_own = |entry: &DataEntry| entry.point >= first && is_eligible(entry);
             let Some((first, best)) = first.zip(self.best_in(&branch, is_own, request)) else {
                 continue;

@@ -202,8 +202,14 @@ impl Lineage {
 
     /// Returns whether a quorum still holds a new etcd that only the operator may roll back.
     pub(crate) fn has_intact_rival(&self) -> bool {
-        let rival = self.branch(None).rival();
-        self.is_intact && rival.is_some_and(|rival| rival.root() == self.current_line())
+        self.intact_new_etcd().is_some() && self.has_run_long(self.current_line())
+    }
+
+    /// Returns the first point of the new etcd that a quorum still holds, unless it was accepted.
+    pub(crate) fn intact_new_etcd(&self) -> Option<Slot> {
+        let newest = self.branch(None).new_etcds().next()?;
+        let is_in_use = self.is_intact && newest.root() == self.current_line();
+        newest.first_of_new_etcd().filter(|_| is_in_use)
     }
 
     /// Returns whether etcd's current data has the writes that were made at this time.

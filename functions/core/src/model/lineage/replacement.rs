@@ -5,7 +5,6 @@ use etcd_backup_contract::notification::DataReplaced;
 use etcd_backup_contract::restore::Mode;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
-use jiff::SignedDuration;
 
 use super::{Branch, Continuity, Lineage, Origin};
 use crate::model::ec2::ids::EtcdClusterId;
@@ -32,7 +31,7 @@ pub struct DataReplacement {
     /// Whether the operator must choose between `before` and a new etcd that ran for over a day.
     has_rival: bool,
     /// Whether etcd still runs on the new data.
-    is_current: bool,
+    pub(crate) is_current: bool,
     /// A description of how the new data differs from the old.
     difference: String,
 }
@@ -84,13 +83,11 @@ impl Lineage {
         let (before, old) = before?;
         Some(DataReplacement {
             before,
-
             after,
             unverified,
             is_accepted: self.lines[line].is_accepted,
             is_on_new_volumes,
             has_rival: Branch::new(self, line, None).rival().is_some(),
-
             is_current: line == self.current_line(),
             difference: describe_differences(old, new),
         })
@@ -162,7 +159,9 @@ impl DataReplacement {
     fn message(&self, etcd_cluster: &EtcdClusterId) -> Text {
         let mut plan = etcd_cluster.event(Mode::Plan);
         if !self.is_current {
-            plan.at = Some((self.after.time() - SignedDuration::from_secs(1)).to_string());
+            // If an unverified point turns out to hold the new etcd, its plan falls back.
+            let last = self.unverified.first().unwrap_or(&self.before);
+            plan.recovery_point = Some(last.to_string());
         } else if !self.has_rival && etcd_cluster.is_main() {
             // Whatever wipes one etcd cluster usually wipes all. This plan offers all that need it.
             plan.etcd_cluster = None;

@@ -535,7 +535,7 @@ impl RecoveryRecord {
         let names: Vec<&str> = self.intent.etcd.keys().map(EtcdCluster::as_str).collect();
         Recover {
             etcd_cluster: Some(names.join(",")),
-            at,
+            at: at.map(|at| at.to_string()),
             initialization_rate: self.intent.rate,
             replace: true,
             again: true,

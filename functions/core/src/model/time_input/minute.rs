@@ -1,5 +1,6 @@
 //! Times that were typed without seconds, and so may mean any moment in their minute.
 
+use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::{normalize_input, parse_relative_time, split_zone};
@@ -7,7 +8,7 @@ use super::{normalize_input, parse_relative_time, split_zone};
 /// The digits of `1907`. A time with seconds has more, and so has a Unix time.
 const HOUR_AND_MINUTE_DIGITS: usize = 4;
 
-/// The minute that the operator typed. Every time in a suggested event has seconds.
+/// The minute that the operator typed. A suggested event gives it seconds only as an answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TypedMinute(Timestamp);
 
@@ -41,8 +42,22 @@ impl TypedMinute {
 /// is read. It gets no seconds that were not typed.
 #[must_use]
 pub fn format_as_typed(input: &str, time: Timestamp) -> String {
-    match TypedMinute::of(input, time) {
-        Some(_) => time.strftime("%FT%RZ").to_string(),
+    format_limit(time, TypedMinute::of(input, time))
+}
+
+/// Writes a request's time, without seconds if it was typed as a `minute`.
+pub(crate) fn format_limit(time: Timestamp, minute: Option<TypedMinute>) -> String {
+    match minute {
+        Some(_) => format_as_minute(time),
         None => time.to_string(),
+    }
+}
+
+/// Omits seconds of zero, with which a time would choose a scheduled point whatever it holds.
+pub(crate) fn format_as_minute(time: Timestamp) -> String {
+    if TimeZone::UTC.to_datetime(time).second() == 0 {
+        time.strftime("%FT%RZ").to_string()
+    } else {
+        time.to_string()
     }
 }

@@ -14,6 +14,7 @@ use jiff::tz::{AmbiguousOffset, TimeZone};
 use jiff::{Timestamp, ToSpan};
 
 pub use self::minute::{TypedMinute, format_as_typed};
+pub(crate) use self::minute::{format_as_minute, format_limit};
 use self::normalize::normalize_date;
 
 /// How far the operator's clock may be ahead.

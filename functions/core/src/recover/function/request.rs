@@ -86,17 +86,25 @@ impl RecoverEventOptions {
         })
     }
 
-    /// Returns the equivalent flags, with the cluster and time resolved so that they keep their
+    /// Returns the equivalent command, with the cluster and time resolved so that they keep their
     /// meaning later.
     #[must_use]
-    pub fn flags(&self, cluster: &Cluster) -> Recover {
+    pub fn command(&self, cluster: &Cluster) -> Recover {
         Recover {
             replace_member: self
                 .replacement
                 .as_ref()
                 .map(|replacement| replacement.member.to_string()),
-
             ..self.request.to_command(cluster)
+        }
+    }
+
+    /// Returns the flags that identify a confirmed plan, however its time was typed.
+    #[must_use]
+    pub fn flags(&self, cluster: &Cluster) -> Recover {
+        Recover {
+            at: self.request.at.map(|at| at.to_string()),
+            ..self.command(cluster)
         }
     }
 }

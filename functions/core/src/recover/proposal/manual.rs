@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use crate::model::ec2::ids::{EtcdClusterId, Member};
 use crate::model::ec2::slot::Slot;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
+use crate::model::time_input::format_as_minute;
 use crate::recover::points::MAIN;
 
 /// Describes how to manually restore the etcd clusters in this recovery.
@@ -43,7 +44,7 @@ pub(super) fn manual_restore_advice(etcd_cluster: &EtcdClusterId, point: Option<
 /// Describes how to manually restore one etcd cluster to its best data within a time limit.
 pub(super) fn manual_restore_up_to(etcd_cluster: &EtcdClusterId, limit: Option<Timestamp>) -> Text {
     let selection = Event {
-        at: limit.map(|limit| limit.to_string()),
+        at: limit.map(format_as_minute),
         ..Event::default()
     };
     describe_plan(etcd_cluster, selection)

@@ -6,13 +6,14 @@ use std::collections::BTreeMap;
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::warning::Warning;
+use jiff::Timestamp;
 
 use super::planning::EtcdRecoveryPlan;
 use super::proposer::Proposer;
 use crate::model::catalog::{DataCatalog, late_start, minute_question};
 use crate::model::ec2::ids::EtcdCluster;
 
-/// The question comes before the other refusals, whose commands have exact times and would answer it.
+/// The question comes before the other refusals, whose commands may have exact times that answer it.
 pub(super) fn ensure_time_is_unambiguous(proposer: &Proposer<'_>) -> Result<(), Refusal> {
     let Proposer {
         observed, request, ..
@@ -26,8 +27,8 @@ pub(super) fn ensure_time_is_unambiguous(proposer: &Proposer<'_>) -> Result<(), 
         .filter(|name| request.applies_to(name))
         .map(|name| proposer.points(&name).data(proposer.now))
         .collect();
-    let answer = |at| Recover {
-        at: Some(at),
+    let answer = |at: Timestamp| Recover {
+        at: Some(at.to_string()),
         ..request.to_command(&observed.cluster)
     };
     match minute_question(minute, &catalogs, answer) {
@@ -47,5 +48,5 @@ pub(super) fn late_start_warning(
         .filter(|(_, plan)| plan.restored.point == at)
         .map(|(name, _)| proposer.points(name).data(proposer.now))
         .collect();
-    Some(late_start(at, &catalogs)?.warning())
+    Some(late_start(&proposer.request.wanted(), &catalogs)?.warning())
 }

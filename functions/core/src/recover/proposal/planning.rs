@@ -215,8 +215,8 @@ fn plan_rollback(
     }
 
     // A readiness check treats the point as if it had been requested explicitly.
-    if request.at.is_none() && !request.is_check {
-        ensure_data_not_replaced(proposer, points, point)?;
+    if !request.is_check {
+        ensure_data_not_replaced(proposer, points, point, &request.wanted())?;
     }
     let checked = check_volume_plan(proposer, etcd_cluster, point.slot, None)?;
 

@@ -8,12 +8,13 @@ use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::recover::Way;
 use jiff::Timestamp;
 
+use crate::model::catalog::DataRequest;
 use crate::model::ec2::commands;
 use crate::model::ec2::ids::Cluster;
 use crate::model::ec2::ids::EtcdCluster;
 use crate::model::ec2::volume::INITIALIZATION_RATES;
 use crate::model::restore_tags::id::RestoreId;
-use crate::model::time_input::TypedMinute;
+use crate::model::time_input::{TypedMinute, format_limit};
 use crate::recover::points::MAIN;
 
 /// The options for a recovery, an undo or a readiness check.
@@ -76,7 +77,7 @@ impl RecoveryRequest {
         let names: Vec<&str> = self.etcd_clusters.iter().map(EtcdCluster::as_str).collect();
         Recover {
             etcd_cluster: (!names.is_empty()).then(|| names.join(",")),
-            at: self.at,
+            at: self.typed_time(),
             initialization_rate: self.initialization_rate,
             kms_key: self.kms_key.clone(),
             replace: self.replace,
@@ -86,6 +87,16 @@ impl RecoveryRequest {
             skip_store_check: self.skip_store_check,
             ..commands::recover(cluster)
         }
+    }
+
+    /// Returns `at` for another event. Seconds that were not typed would answer a question.
+    pub(super) fn typed_time(&self) -> Option<String> {
+        self.at.map(|at| format_limit(at, self.typed_minute))
+    }
+
+    /// Returns the data that the request's time asks for.
+    pub(super) fn wanted(&self) -> DataRequest {
+        DataRequest::up_to(self.at, self.typed_minute)
     }
 
     /// Returns the requested direction: recovery or undo.

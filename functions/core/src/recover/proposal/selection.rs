@@ -56,13 +56,16 @@ impl PointCatalog<'_> {
         }
     }
 
-    /// Returns the newest point up to `at` in which all members have etcd data and are consistent
-    /// with each other.
+    /// Returns the newest point in which all members have etcd data and are consistent with each
+    /// other. With `at`, it has the data that was live at that time.
     pub(super) fn newest_restorable(
         &self,
         at: Option<Timestamp>,
     ) -> Result<Option<&RecoveryPoint>, ProposalError> {
-        self.first_restorable(self.up_to(at))
+        match at {
+            Some(_) => self.first_restorable(self.live_at(at)),
+            None => self.first_restorable(self.up_to(None)),
+        }
     }
 
     fn first_restorable<'p>(
@@ -140,7 +143,7 @@ impl PointCatalog<'_> {
         } else if let Some(point) = restorable {
             let recover_exact_point = Recover {
                 etcd_cluster: Some(etcd_cluster.name.to_string()),
-                at: Some(point.slot.time()),
+                at: Some(point.slot.time().to_string()),
                 kms_key: request.kms_key.clone(),
                 replace: request.replace,
                 again: request.again,
@@ -339,6 +342,7 @@ impl PointCatalog<'_> {
         now: Timestamp,
     ) -> Option<Warning> {
         let (data, slot) = (self.data(now), selected.slot);
+        // Whoever has copied a point's exact time has seen no question about it.
         let best = data
             .recommend(&DataRequest {
                 limit,

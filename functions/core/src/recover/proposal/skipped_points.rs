@@ -116,7 +116,7 @@ fn recover_up_to(
     at: Option<Timestamp>,
 ) -> Recover {
     let mut recover = Recover {
-        at,
+        at: at.map(|at| at.to_string()),
         ..proposer.request.to_command(&proposer.observed.cluster)
     };
     // The time would roll back the other etcd clusters too, even those that have a survivor.

@@ -207,7 +207,7 @@ fn nothing_lost_refusal(
     }
 
     let mut roll_back = Recover {
-        at: request.at,
+        at: request.typed_time(),
         replace: true,
         ..commands::recover(cluster)
     };
@@ -308,7 +308,7 @@ fn manual_plan(proposer: &Proposer<'_>, points: &PointCatalog<'_>) -> Option<Eve
         return None;
     }
     Some(Event {
-        at: request.at.map(|at| at.to_string()),
+        at: request.typed_time(),
         replace: request.replace.then_some(true),
         kms_key: request.kms_key.clone(),
         initialization_rate: request.initialization_rate,

@@ -58,7 +58,7 @@ fn suggested_rollback(response: &Response) -> RecoveryRequest {
         etcd_clusters: names
             .map(|name| EtcdCluster::parse(name).unwrap())
             .collect(),
-        at: command.at,
+        at: command.time(),
         replace: command.replace,
         again: command.again,
         ..RecoveryRequest::default()
@@ -389,7 +389,7 @@ fn suggested_rollback_never_selects_discarded_data() {
     let names = ["events", "main"].map(|name| EtcdCluster::parse(name).unwrap());
     let command = rollback_command(&sim.aws, &names).unwrap();
     assert_eq!(
-        (command.etcd_cluster.as_deref(), command.at),
+        (command.etcd_cluster.as_deref(), command.time()),
         (Some("main"), Some(at("02:00")))
     );
 }

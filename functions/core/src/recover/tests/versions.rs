@@ -194,7 +194,7 @@ fn advised_request(reason: &Text) -> Option<RecoveryRequest> {
         etcd_clusters: names
             .map(|name| EtcdCluster::parse(name).unwrap())
             .collect(),
-        at: command.at,
+        at: command.time(),
         replace: command.replace,
         again: command.again,
         ..RecoveryRequest::default()

@@ -27,7 +27,7 @@ pub(super) fn data_refusal(
     let is_open = situation.is_open();
     let is_claimed = is_refused(refusals, RefusalKind::MemberClaimed);
     let has_question = match suggestion {
-        Suggestion::Question(_) => is_open,
+        Suggestion::Question(_) => is_open || situation.wanted.is_limit_given,
         Suggestion::WhichPoint(_) => true,
         Suggestion::Plan(offer) => offer
             .loss

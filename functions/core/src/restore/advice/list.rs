@@ -150,6 +150,7 @@ pub fn suggest_restore(
         is_applied: false,
         late_undo: None,
         parts: &[],
+        other_requests: &[],
     })))
 }
 

@@ -7,12 +7,15 @@ use etcd_backup_contract::restore::{Event, ResolvedRequest, foreign_snapshot_cau
 use etcd_backup_contract::{field, humanize, text};
 use jiff::Timestamp;
 
-use crate::model::catalog::{CopiedHistory, DataCatalog, DataNeed, DataRequest, Recommendation};
+use crate::model::catalog::{
+    CopiedHistory, DataCatalog, DataEntry, DataNeed, DataRequest, Recommendation,
+};
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::evidence::EtcdClusterEvidence;
 use crate::model::lineage::Continuity;
 use crate::model::settings::ForeignSnapshots;
+use crate::model::time_input::format_limit;
 use crate::restore::request::to_event::to_string_map;
 use crate::restore::selection::zones::{ZoneGuesser, guessed_zone_caution};
 use crate::restore::situation::Situation;
@@ -102,7 +105,14 @@ impl<'a> Advisor<'a> {
 
     pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {
         let entry = best.entry;
-        if best.is_searching {
+        // If verification rules the point out, a newer last resort must still be within reach.
+        let limit = self.wanted.as_of();
+        let may_fall_back = best.verify.is_some() && self.has_last_resort(entry.time);
+        // A time that is inherited from another etcd cluster must not choose a new etcd in this one.
+        let is_limit_added = self.wanted.limit.is_some() && !self.wanted.is_limit_given;
+        // Nor may an added time open a question, as it would if this point proved to follow a wipe.
+        let may_follow_wipe = may_fall_back && limit.is_none() && self.has_point_before(entry.time);
+        if (best.is_searching && !is_limit_added) || may_follow_wipe {
             let mut offer = Offer::new(self.etcd_cluster, self.request.original());
             if let Some(region) = self.copied_from {
                 offer.event.source_region = Some(region.to_string());
@@ -113,6 +123,9 @@ impl<'a> Advisor<'a> {
         let event = self.request.plan_point(&Slot::at(entry.time).to_string());
         let mut offer = Offer::new(self.etcd_cluster, event);
         offer.verify = best.verify;
+        if is_limit_added && (limit == Some(entry.time) || best.verify.is_some()) {
+            offer.event.next_at = None;
+        }
         // Verification decides which members are usable, unless the event must list them.
         let is_open = best.verify.is_some() && self.wanted.members.is_none();
         let is_quorum = best.members.len() < entry.member_count;
@@ -149,23 +162,27 @@ impl<'a> Advisor<'a> {
         if entry.point.is_none() {
             offer.allow_foreign();
         }
-        // If verification rules the point out, a newer last resort must still be within reach.
-        let limit = self.wanted.as_of();
-        let has_last_resort = self.catalog.newer_than(entry.time).any(|newer| {
-            newer.is_within(limit)
-                && matches!(
-                    newer.need,
-                    DataNeed::Override | DataNeed::Repair | DataNeed::Consent { .. }
-                )
-        });
         // A new etcd's point that a restore chose would look unwanted as of its own time.
         let lineage = &self.catalog.lineage;
         let is_replaced = |as_of| entry.continuity(&lineage.branch(as_of)) == Continuity::Replaced;
         let was_chosen_later = is_replaced(Some(entry.time)) && !is_replaced(limit);
-        if (best.verify.is_some() && has_last_resort) || was_chosen_later {
-            offer.event.next_at = Some(limit.unwrap_or(Slot::at(self.now).time()).to_string());
+        if may_fall_back || was_chosen_later {
+            let limit = limit.unwrap_or(Slot::at(self.now).time());
+            offer.event.next_at = Some(format_limit(limit, self.wanted.minute));
         }
         offer
+    }
+
+    fn has_point_before(&self, time: Timestamp) -> bool {
+        let is_earlier = |entry: &DataEntry| entry.time < time && entry.point.is_some();
+        let earlier = self.catalog.recommend_among(is_earlier, self.wanted);
+        earlier.is_some_and(|it| !is_last_resort(it.entry))
+    }
+
+    /// Returns whether the request allows data after `time` as a last resort.
+    fn has_last_resort(&self, time: Timestamp) -> bool {
+        let mut newer = self.catalog.newer_than(time);
+        newer.any(|it| it.is_within(self.wanted.as_of()) && is_last_resort(it))
     }
 
     /// Sets the zones that the plan would not find by itself, and lists the snapshots of data that
@@ -280,4 +297,12 @@ impl Offer {
                 text!["A rollback needs ", replace, ", which discards newer data"]
             });
     }
+}
+
+/// Returns whether etcd may not start from the data, or it is untrusted.
+fn is_last_resort(entry: &DataEntry) -> bool {
+    matches!(
+        entry.need,
+        DataNeed::Override | DataNeed::Repair | DataNeed::Consent { .. }
+    )
 }

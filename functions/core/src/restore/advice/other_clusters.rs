@@ -13,6 +13,7 @@ use super::joint_offer::{Joining, explain, joint_event, names};
 use super::offer::{Advisor, Offer, describe};
 use crate::model::catalog::{CopiedHistory, DataRequest, HistoryChoice, LiveData};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId};
+use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::evidence::{ClusterEvidence, EtcdClusterEvidence};
 use crate::model::lineage::late_undo::LateUndo;
@@ -20,6 +21,8 @@ use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::time_limit::describe_time_limit;
 use crate::model::restores::closing_steps::recently_restored;
 use crate::model::restores::in_progress::restores_in_progress;
+use crate::model::time_input::format_limit;
+use crate::restore::request::validated::RestoreRequest;
 use crate::restore::selection::selected::RestoreSelection;
 use crate::restore::situation::Situation;
 
@@ -37,6 +40,8 @@ pub(super) struct RestoreChoice<'a> {
     pub late_undo: Option<LateUndo>,
     /// The etcd clusters that the same event restores.
     pub parts: &'a [EtcdClusterId],
+    /// The requests of the event's other parts.
+    pub other_requests: &'a [&'a RestoreRequest],
 }
 
 impl<'a> RestoreChoice<'a> {
@@ -59,6 +64,7 @@ impl<'a> RestoreChoice<'a> {
                 .into_iter()
                 .find(|undo| situation.wanted.named == Some(undo.left.last.time())),
             parts: situation.parts,
+            other_requests: situation.other_requests,
         }
     }
 
@@ -72,6 +78,20 @@ impl<'a> RestoreChoice<'a> {
             ..self
         };
         OtherEtcdClusters::find(&offered).joining()
+    }
+
+    /// Returns what the other etcd clusters should get. They get a new etcd only if the operator has
+    /// chosen one by its exact time.
+    fn wanted_of_others(&self) -> DataRequest {
+        let Advisor {
+            catalog, wanted, ..
+        } = self.advisor;
+        let is_answer =
+            |limit| wanted.chooses(limit) && catalog.lineage.has_new_etcd_in(Slot::at(limit));
+        DataRequest {
+            is_limit_given: self.limit.is_some_and(is_answer),
+            ..DataRequest::up_to(self.limit, self.limit.and(wanted.minute))
+        }
     }
 
     fn copies(&self) -> Option<&CopiedHistory> {
@@ -133,6 +153,7 @@ impl OtherEtcdClusters {
             is_copied: choice.copies().is_some(),
             ..Self::default()
         };
+        let wanted = choice.wanted_of_others();
         for other in &evidence.others {
             if other.has_unfinished_recovery {
                 continue;
@@ -149,10 +170,6 @@ impl OtherEtcdClusters {
                 }
                 continue;
             }
-            let wanted = DataRequest {
-                limit: others.limit,
-                ..DataRequest::default()
-            };
             let history = history(other, choice, &wanted);
             let copies = history.copies().filter(|it| !it.is_restored_for(&wanted));
             // Its stale volumes must not start beside restored copies until the operator has chosen.
@@ -421,7 +438,7 @@ fn next_plan(
     wanted: &DataRequest,
 ) -> NextPlan {
     let id = &other.health.etcd_cluster;
-    let limit = wanted.limit.map(|limit| limit.to_string());
+    let limit = wanted.limit.map(|it| format_limit(it, wanted.minute));
     let event = Event {
         next_at: limit.clone(),
         source_region: choice

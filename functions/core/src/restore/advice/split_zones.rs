@@ -15,6 +15,7 @@ use crate::model::ec2::ids::{EtcdClusterId, MemberRef, Zone};
 use crate::model::evidence::EtcdClusterEvidence;
 use crate::model::members::diagnosis::Lifecycle;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::time_input::format_as_minute;
 use crate::model::volume_plan::last_backups::LastBackups;
 use crate::model::volume_plan::member_plan::MemberRestorePlan;
 use crate::restore::request::validated::AllowedRisk;
@@ -48,7 +49,7 @@ pub(crate) fn refusal(situation: &Situation<'_>, members: &[MemberRestorePlan]) 
         let part = joining.entry(id).or_insert(Event {
             replace: (!must_ask).then_some(true),
             allow_attached: plan.allow_attached,
-            at: situation.wanted.limit.map(|limit| limit.to_string()),
+            at: situation.wanted.limit.map(format_as_minute),
             source_region: plan.source_region.clone(),
             ..id.event(Mode::Plan)
         });

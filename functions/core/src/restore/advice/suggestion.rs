@@ -20,6 +20,7 @@ use super::zone_outage;
 use crate::model::catalog::{DataEntry, DataNeed, HistoryChoice, Recommendation};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::kops::discovery::live_member_volumes;
+use crate::model::lineage::Continuity;
 use crate::model::restores::in_progress::restores_in_progress;
 use crate::model::volume_plan::stages::Stages;
 use crate::restore::request::validated::AllowedRisk;
@@ -353,7 +354,8 @@ fn offer_better_data(
     // The recommended data may be that of a new etcd, which the operator has chosen.
     let as_of = situation.wanted.as_of();
     let branch = situation.catalog().lineage.branch(as_of);
-    let chosen = branch.rival().filter(|_| is_selected);
+    let is_answer = is_selected && best.entry.continuity(&branch) == Continuity::Replaced;
+    let chosen = branch.new_etcds().next().filter(|_| is_answer);
     let drawback = selected
         .filter(|selected| selected.time >= best.entry.time)
         .and_then(|selected| selected.drawback(&chosen.unwrap_or(branch)));

@@ -17,6 +17,7 @@ use crate::restore::situation::Situation;
 pub(super) fn ask_about_minute(situation: &Situation<'_>) -> Option<Suggestion> {
     situation.diagnosis.as_ref()?;
     let (request, evidence) = (situation.request, situation.evidence);
+    request.selector.time_limit()?;
     let minute = request.typed_minute?;
 
     let history = situation.history();
@@ -62,7 +63,7 @@ pub(super) fn describe_late_start(
         .filter(|other| situation.parts.contains(&other.health.etcd_cluster))
         .chain([&situation.evidence.own])
         .flat_map(|it| catalogs_in(history, it));
-    let note = late_start(at, catalogs)?.describe();
+    let note = late_start(&situation.wanted, catalogs)?.describe();
     Some(format!("Warning: {}.", note.as_str()))
 }
 

@@ -48,7 +48,7 @@ pub(super) fn plan_request(
     Ok(RestoreRequest {
         id,
         is_main_implied: event.etcd_cluster.is_none() && selector.snapshot_ids().is_empty(),
-        typed_minute: typed_minute(rollback_time, now),
+        typed_minute: typed_minute(event.at.as_deref().or(event.next_at.as_deref()), now),
         next_at: selector.time_limit().or(parse_next_at(event, now)?),
         selector,
         source_region: parse_source_region(event.source_region.as_deref())?,
@@ -96,7 +96,7 @@ pub(super) fn apply_request(
         id,
         selector,
         is_main_implied: false,
-        typed_minute: None,
+        typed_minute: typed_minute(event.next_at.as_deref(), now),
         next_at: parse_next_at(event, now)?,
         source_region: parse_source_region(event.source_region.as_deref())?,
         zone: parse_optional_zone(event)?,

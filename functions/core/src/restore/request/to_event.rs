@@ -9,6 +9,7 @@ use super::validated::{
     AllowedRisk, RestorePointSelector, RestoreRequest, SnapshotIdentity, SourceSelector,
 };
 use crate::model::ec2::ids::{Member, Zone};
+use crate::model::time_input::format_limit;
 
 impl RestoreRequest {
     /// Returns the zones that the operator chose, given the members that the request restores.
@@ -37,9 +38,11 @@ impl RestoreRequest {
         // A later stage has no `replace`, but lists what the first stage has retired.
         let later_stage = self.apply.as_ref().filter(|apply| apply.is_later_stage());
         let has_replaced = later_stage.is_some_and(|apply| !apply.confirmed.retire.is_empty());
+        let format = |at| format_limit(at, self.typed_minute);
         Event {
             mode: Some(Mode::Plan),
-            next_at: self.next_at.map(|at| at.to_string()),
+            at: self.selector.time_limit().map(format),
+            next_at: self.next_at.map(format),
             source_region: self.source_region.as_ref().map(ToString::to_string),
             zone: self.zone.as_ref().map(ToString::to_string),
             zones: (!self.zones.is_empty()).then(|| to_string_map(&self.zones)),
@@ -65,7 +68,7 @@ impl RestoreRequest {
     }
 }
 
-/// Builds an event with only the fields that select what to restore.
+/// Builds an event with only the fields that select what to restore, other than a time.
 fn selection_event(selector: &SourceSelector) -> Event {
     match selector {
         SourceSelector::Point {
@@ -79,9 +82,8 @@ fn selection_event(selector: &SourceSelector) -> Event {
             }
             match point {
                 RestorePointSelector::Slot(slot) => event.recovery_point = Some(slot.to_string()),
-                RestorePointSelector::Latest { verified, at } => {
+                RestorePointSelector::Latest { verified, .. } => {
                     event.verified = verified.then_some(true);
-                    event.at = at.map(|at| at.to_string());
                 }
             }
             event

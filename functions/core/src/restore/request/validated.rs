@@ -53,7 +53,7 @@ pub struct RestoreRequest {
     pub source_region: Option<Region>,
     /// Whether the event names no etcd cluster and no snapshot, so that `main` is only a default.
     pub is_main_implied: bool,
-    /// The minute of the time limit, if a new cutover's event gave it without seconds.
+    /// The minute of the time limit, if the event gave it without seconds.
     pub typed_minute: Option<TypedMinute>,
     /// The time limit that the next etcd cluster inherits.
     pub next_at: Option<Timestamp>,

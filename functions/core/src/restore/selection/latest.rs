@@ -27,20 +27,21 @@ pub(crate) const MAX_SKIPPED_SHOWN: usize = 3;
 
 /// Returns the point, time limit and members that a request asks for. It ignores named snapshots.
 pub(crate) fn data_request(request: &RestoreRequest) -> DataRequest {
-    let mut wanted = DataRequest {
-        // An event that names a point keeps the operator's original time in `next_at`.
-        limit: request.next_at,
-        declines_verification: request.allows(AllowedRisk::Unordered),
-        ..DataRequest::default()
+    // An event that names a point keeps the operator's original time in `next_at`.
+    let limit = match request.selector {
+        SourceSelector::Point {
+            point: RestorePointSelector::Latest { at, .. },
+            ..
+        } => at,
+        _ => request.next_at,
     };
+    let mut wanted = DataRequest::up_to(limit, request.typed_minute);
+    wanted.declines_verification = request.allows(AllowedRisk::Unordered);
     if let SourceSelector::Point { point, members, .. } = &request.selector {
         wanted.members.clone_from(members);
         match *point {
             RestorePointSelector::Slot(slot) => wanted.named = Some(slot.time()),
-            RestorePointSelector::Latest { verified, at } => {
-                wanted.limit = at;
-                wanted.requires_ok = verified;
-            }
+            RestorePointSelector::Latest { verified, .. } => wanted.requires_ok = verified,
         }
     }
     wanted

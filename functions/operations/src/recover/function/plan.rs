@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use etcd_backup_contract::advice::{Remedy, Step, Text, field_error, field_value};
+use etcd_backup_contract::advice::{Remedy, Step, Text, field_error};
 use etcd_backup_contract::error::{Refusal, RefusalKind};
 use etcd_backup_contract::status::Need;
 use etcd_backup_contract::{field, printable, restore, text};
@@ -63,7 +63,7 @@ impl RecoverService {
             }
             Ok(Err(start_error)) => start_error.into_result()?,
             Err(_) => {
-                let refusal = timeout_refusal(&args.flags(&cluster));
+                let refusal = timeout_refusal(&args.command(&cluster));
                 match &args.replacement {
                     Some(request) => recovery
                         .refuse_replacement(request, refusal)
@@ -117,15 +117,7 @@ impl RecoverService {
             )
             && let Ok(cluster) = in_scope.resolve(&lost.cluster)
         {
-            // A complete event would give the time its seconds, and so choose between two points.
-            let request = if args.request.typed_minute.is_some() {
-                Text::from(Remedy::Again(field_value(
-                    field!(recover.cluster),
-                    cluster.as_str(),
-                )))
-            } else {
-                Text::from(args.flags(&cluster))
-            };
+            let request = Text::from(args.command(&cluster));
             reason.push(text![". ", lost.headline(), " For that cluster, ", request]);
         }
         Err(OperationError::invalid(field_error(

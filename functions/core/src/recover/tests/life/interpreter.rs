@@ -35,7 +35,7 @@ fn accepted_etcd_cluster(part: &Part) -> Option<&str> {
 
 fn restore_time(part: &Part) -> Option<Timestamp> {
     match part {
-        Part::Do(Remedy::Recover(command)) => command.at,
+        Part::Do(Remedy::Recover(command)) => command.time(),
         Part::Do(Remedy::Send(request)) if let Request::Restore(event) = &**request => {
             event.recovery_point.as_ref()?.parse().ok()
         }
@@ -133,7 +133,7 @@ impl ClusterLifecycle {
         if let Some(Part::Do(Remedy::Recover(earliest))) = commands.first()
             && let Some(names) = &earliest.etcd_cluster
             && let Some(restored) = names.split(',').find_map(|name| self.restored.get(name))
-            && earliest.at <= Some(*restored)
+            && earliest.time() <= Some(*restored)
         {
             return commands.pop();
         }

@@ -39,7 +39,7 @@ fn to_request(command: &Recover) -> recover::RecoveryRequest {
         etcd_clusters: names
             .map(|name| EtcdCluster::parse(name).unwrap())
             .collect(),
-        at: command.at,
+        at: command.time(),
         replace: command.replace,
         again: command.again,
         undo: command.undo,

@@ -29,6 +29,8 @@ pub(super) struct Operator<'a> {
     question: Question,
     account: Account,
     invocations: &'a mut Invocations,
+    /// Whether a question has named the data between which the operator then chose.
+    has_chosen_data: bool,
     pub transcript: Vec<String>,
     /// What was wrong with summaries that could still be followed.
     pub complaints: BTreeSet<&'static str>,
@@ -48,6 +50,7 @@ impl<'a> Operator<'a> {
             question,
             account,
             invocations,
+            has_chosen_data: false,
             transcript: Vec::new(),
             complaints: BTreeSet::new(),
             restored: BTreeMap::new(),
@@ -72,11 +75,8 @@ impl<'a> Operator<'a> {
                 Err(error) => {
                     self.transcript.push(format!("    {error}"));
                     let is_list = |request: &&Request| matches!(request, Request::Restore(event) if event.mode == Some(Mode::List));
-                    error
-                        .message
-                        .requests()
-                        .find(|request| !is_list(request))
-                        .cloned()
+                    let first = error.message.requests().find(|request| !is_list(request));
+                    self.answer_about_time(&error.message).or(first.cloned())
                 }
             };
         }
@@ -186,6 +186,9 @@ impl<'a> Operator<'a> {
             // This operator cannot use `recover`, and has declined any verification.
             next = question.requests().last().cloned();
         }
+        if let Some(suggestion) = &reply.suggestion {
+            next = self.answer_about_time(suggestion).or(next);
+        }
         if named.next().is_some() {
             return Err("a summary names several events".to_owned());
         }
@@ -212,6 +215,14 @@ impl<'a> Operator<'a> {
             self.account.stop_nodes();
         }
         Ok(next)
+    }
+
+    /// Chooses the data from before a new etcd. Only an operator who gave a time may be asked.
+    fn answer_about_time(&mut self, message: &Text) -> Option<Request> {
+        let is_asked =
+            message.contains("Decide which data you want") && self.question.way.has_time_limit();
+        self.has_chosen_data |= is_asked;
+        message.requests().last().filter(|_| is_asked).cloned()
     }
 
     /// Checks what a plan or an apply says about the region that its data comes from.
@@ -306,7 +317,8 @@ impl<'a> Operator<'a> {
         let is_named = |hour: &u8| summary.contains(&format_utc(time(*hour, 0)));
         let is_final =
             plan.etcd_cluster == "main" && summary.contains("the event under `apply` to");
-        if is_final && !skipped.is_empty() && !skipped.iter().any(is_named) {
+        if is_final && !self.has_chosen_data && !skipped.is_empty() && !skipped.iter().any(is_named)
+        {
             self.complaints
                 .insert("a plan does not name the data that it skips");
         }

@@ -53,7 +53,7 @@ fn slow_recover_reads_intermediate_points_before_verify_does() {
         .refusals
         .remove(0);
     let times = refusal.message.parts().filter_map(|part| match part {
-        Part::Do(Remedy::Recover(offered)) => offered.at,
+        Part::Do(Remedy::Recover(offered)) => offered.time(),
         _ => None,
     });
     assert_eq!(times.min(), "2026-11-23T07:00:00Z".parse().ok());
@@ -117,7 +117,7 @@ fn slow_suggested_rollback_skips_points_of_blank_volumes() {
     let Some(Part::Do(Remedy::Recover(offered))) = notice.parts().last() else {
         panic!("{notice:?}");
     };
-    assert_eq!(offered.at, "2026-11-23T05:00:00Z".parse().ok());
+    assert_eq!(offered.time(), "2026-11-23T05:00:00Z".parse().ok());
 }
 
 /// Covers a single-member cluster. See kubernetes#88574.

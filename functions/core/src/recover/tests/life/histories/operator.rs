@@ -51,6 +51,8 @@ pub(super) struct Conversation {
     pub after_acceptance: Option<Box<Conversation>>,
     /// The point that the last event named. The summaries fall back only to earlier data.
     pub named_point: Option<Timestamp>,
+    /// The time that the first event gave.
+    pub given_time: Option<Timestamp>,
     pub has_verified: bool,
     pub is_endless: bool,
 }
@@ -166,6 +168,9 @@ impl ClusterLifecycle {
     /// Follows the summaries up to an `apply`, which it does not send.
     pub(super) fn converse(&mut self, first: Request) -> Conversation {
         let mut conversation = Conversation::default();
+        if let Request::Restore(event) = &first {
+            conversation.given_time = event.at.as_ref().and_then(|at| at.parse().ok());
+        }
         let mut next = Some(first);
         for _ in 0..MAX_EVENTS {
             let Some(request) = next else {

@@ -91,7 +91,7 @@ impl History {
                 continue;
             };
             let request = RecoveryRequest {
-                at: answer.at,
+                at: answer.time(),
                 replace: answer.replace,
                 again: answer.again,
                 ..RecoveryRequest::default()
@@ -108,7 +108,7 @@ impl History {
             let last_saved = *self.newest_data().1.last().unwrap();
             let mut data = history.live_data();
             data.retain(|write| *write <= last_saved);
-            restored.push((answer.at.unwrap(), data));
+            restored.push((answer.time().unwrap(), data));
         }
         restored
     }

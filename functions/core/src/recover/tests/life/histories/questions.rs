@@ -48,6 +48,14 @@ impl History {
             .any(|points| !self.after_long_runs(points, is_unwanted).is_empty())
     }
 
+    /// Returns whether an etcd that did not continue the wanted data has a point up to the given time.
+    fn has_new_etcd_by(&self, limit: Option<Timestamp>) -> bool {
+        let mut points = self.usable_points_and_copies().into_iter();
+        points.any(|it| {
+            Some(it.slot) <= limit && self.ledger.ever_unaccepted.contains(&it.last_write)
+        })
+    }
+
     /// Returns the verified points by which a new etcd had run for more than a day since the wanted
     /// data ended.
     fn points_of_long_etcds(&self, limit: Option<Timestamp>) -> Vec<UsablePoint> {
@@ -74,7 +82,7 @@ impl History {
         conversation: &Conversation,
         limit: Option<Timestamp>,
     ) -> Option<Fault> {
-        if !self.has_long_unaccepted_etcd() {
+        if !self.has_long_unaccepted_etcd() && !self.has_new_etcd_by(conversation.given_time) {
             return Some(Fault::NeedlessQuestion);
         }
         let mut answers = BTreeSet::new();
