@@ -1,7 +1,5 @@
 //! The state of each etcd cluster.
 
-use std::collections::BTreeSet;
-
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -194,16 +192,8 @@ impl Need {
     }
 }
 
-/// Returns the names of the clusters if there are several, and none has anything to do. Nothing then
-/// shows which one the operator means.
+/// Returns whether the statuses are of more than one kops cluster.
 #[must_use]
-pub fn several_healthy_clusters(statuses: &[EtcdClusterStatus]) -> Option<Vec<String>> {
-    let existing = statuses
-        .iter()
-        .filter(|status| status.need != Need::Deleted);
-    let is_healthy = existing
-        .clone()
-        .all(|status| status.need == Need::Nothing && status.next_steps.is_empty());
-    let names: BTreeSet<String> = existing.map(|status| status.cluster.clone()).collect();
-    (is_healthy && names.len() > 1).then(|| names.into_iter().collect())
+pub fn has_several_clusters(statuses: &[EtcdClusterStatus]) -> bool {
+    statuses.iter().any(|it| it.cluster != statuses[0].cluster)
 }

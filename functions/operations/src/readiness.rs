@@ -118,7 +118,7 @@ async fn list(ec2: &Ec2Client, auto_scaling: &AutoScalingClient) -> Result<Ec2Li
         parse_warnings,
         ..Ec2Listing::default()
     };
-    if listing.has_dormant_cluster(ec2.now()) {
+    if listing.has_cluster_without_volumes() {
         match Box::pin(list_groups(auto_scaling)).await {
             Ok(groups) => listing.groups = groups,
             Err(error) => {

@@ -10,8 +10,8 @@ use super::single_node::{NEW, OLD, SingleNode, events_with};
 use super::typed_minute::{ETCDS, rollback};
 use super::*;
 
-/// An etcd with another cluster ID than `OLD` and `NEW`.
-const OTHER: &str = "upgraded-3.7-young";
+/// An etcd whose revision is below that of `OLD`, and above that of `NEW`.
+const BETWEEN: &str = "aged-3.5";
 
 /// Returns a time as an operator types it, this many minutes before the current hour.
 fn typed(minutes_ago: i64) -> String {
@@ -47,7 +47,7 @@ async fn rollback_within_a_recreated_cluster_asks_and_each_answer_restores_its_d
             account.freeze_clock(&hours_ago(7)).await;
             site.cluster.replace(etcd, "a").await;
             account.reset_clock().await;
-            site.add_verified_points(etcd, OTHER, &[6, 2, 1]).await;
+            site.add_verified_points(etcd, NEW, &[6, 2, 1]).await;
         }
         site.cluster.attach_all().await;
 
@@ -93,12 +93,29 @@ async fn full_hour_after_a_wipe_is_no_answer() {
 
 #[tokio::test]
 async fn full_hour_after_two_wipes_offers_each_etcd() {
-    check_typed_hour(&[(NEW, 2), (OTHER, 1)], true, &[1, 2, 4]).await;
+    check_typed_hour(&[(BETWEEN, 2), (NEW, 1)], true, &[1, 2, 4]).await;
 }
 
 #[tokio::test]
 async fn full_hour_is_no_answer_after_a_verification_has_revealed_the_wipe() {
     check_typed_hour(&[(OLD, 3), (NEW, 2), (NEW, 1)], false, &[1, 3]).await;
+}
+
+#[tokio::test]
+async fn exact_time_of_a_new_etcd_is_planned_with_a_warning_in_the_summary() {
+    let account = LocalAws::account();
+    let site = SingleNode::create(&account, &["main"]).await;
+    site.add_verified_points("main", OLD, &[2]).await;
+    site.add_verified_points("main", NEW, &[1]).await;
+
+    let event = json!({"cluster": CLUSTER, "at": hours_ago(1), "replace": true});
+    let responses = site.follow(event).await;
+
+    assert_eq!(site.restored_point("main").await, Some(hours_ago(1)));
+    assert!(
+        summary(&responses[0]).contains("may be empty"),
+        "{responses:#?}"
+    );
 }
 
 #[tokio::test]
@@ -117,8 +134,31 @@ async fn answer_keeps_the_time_of_a_part_that_was_not_wiped() {
 }
 
 #[tokio::test]
+async fn answer_keeps_the_time_of_a_lost_etcd_cluster_that_was_not_named() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &ETCDS).await;
+    site.add_verified_points("main", OLD, &[3]).await;
+    site.add_verified_points("main", NEW, &[2, 1]).await;
+    site.add_verified_points("events", OLD, &[3, 2, 1]).await;
+    for etcd in ETCDS {
+        site.cluster.destroy_volume(etcd, "a").await;
+    }
+
+    let event = json!({"cluster": CLUSTER, "at": typed(90)});
+    let earlier = site.expect_question(event).await.remove(1);
+    site.follow(earlier).await;
+
+    let expected = [3, 2].map(|age| Some(hours_ago(age)));
+    assert_eq!(site.restored_points().await, expected);
+}
+
+#[tokio::test]
 async fn inherited_time_neither_asks_nor_chooses_a_new_etcd() {
-    for (at, is_verified) in [(typed(60), true), (hours_ago(1), true), (hours_ago(1), false)] {
+    for (at, is_verified) in [
+        (typed(60), true),
+        (hours_ago(1), true),
+        (hours_ago(1), false),
+    ] {
         let account = LocalAws::account();
         let mut site = SingleNode::create(&account, &ETCDS).await;
         site.add_verified_points("main", OLD, &[3, 1]).await;
@@ -162,7 +202,7 @@ async fn answer_for_the_earlier_data_hints_at_no_point_before_it() {
 }
 
 #[tokio::test]
-async fn earlier_point_of_a_typed_minute_is_not_the_empty_one() {
+async fn minute_with_two_points_of_a_new_etcd_asks_about_that_etcd() {
     let account = LocalAws::account();
     let site = SingleNode::create(&account, &["main"]).await;
     site.add_verified_points("main", OLD, &[2]).await;
@@ -172,8 +212,8 @@ async fn earlier_point_of_a_typed_minute_is_not_the_empty_one() {
     site.cluster.past_point("main", &manual).pinned().await;
     let event = json!({"cluster": CLUSTER, "at": typed(60), "replace": true});
 
-    let earlier = site.expect_question(event).await.remove(1);
-    site.follow(earlier).await;
+    let answers = site.expect_question(event).await;
 
-    assert_eq!(site.restored_point("main").await, Some(hours_ago(2)));
+    let times: Vec<&str> = answers.iter().filter_map(|it| it["at"].as_str()).collect();
+    assert_eq!(times, [1, 2].map(hours_ago));
 }

@@ -14,6 +14,7 @@ use jiff::Timestamp;
 use super::health::HealthAssessor;
 use super::health_report::HealthReport;
 use super::report::statuses;
+use super::urgency::sort_by_urgency;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::Slot;
@@ -120,7 +121,7 @@ pub fn assess(
             untrusted,
         });
     }
-    etcd_clusters.sort_by(|a, b| a.health.urgency.cmp(&b.health.urgency));
+    sort_by_urgency(&mut etcd_clusters, |details| &details.health);
     let copies = CopyInventory::new(&listing.snapshots.copies, scope, now);
     let warnings = warnings(listing, scope, &states, &copies);
     let histories = copies.histories.iter();

@@ -11,14 +11,15 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::after_restore::{closing_steps, introduce_steps, lacks_members, partial_undo_step};
 use super::alarm::raises_quorum_alarm;
-use super::health_report::{HealthReport, MemberHealth, Urgency};
-use super::missing_groups::add_missing_groups;
+use super::health_report::{HealthReport, MemberHealth};
+use super::missing_groups::{add_missing_groups, are_groups_gone};
 use super::need::Symptoms;
 use super::next_steps::{StageObstacles, next_steps};
 use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
 use super::stopped::{is_only_stopped, rank_last};
+use super::urgency::Urgency;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
@@ -179,6 +180,11 @@ impl<'a> HealthAssessor<'a> {
             .filter(|(other, _)| other.etcd_cluster != state.etcd_cluster);
         let siblings: Vec<_> = others.clone().map(|(_, diagnosis)| *diagnosis).collect();
 
+        report.urgency.are_groups_gone = are_groups_gone(&healths, self.listing.signals());
+        report.urgency.lacks_quorum = on_nodes.iter().any(|(_, diagnosis)| {
+            diagnosis.treatment.is_some() && diagnosis.health.quorum() != QuorumState::Available
+        });
+
         let closing = closing_steps(report, state, diagnosis, &siblings, snapshots, now);
         report.has_closing_steps = !closing.is_empty();
         let is_held = report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
@@ -192,9 +198,8 @@ impl<'a> HealthAssessor<'a> {
             let evidence =
                 ClusterEvidence::collect(self.signals, snapshots, &state.etcd_cluster, now);
             let signals = self.listing.signals();
-            let lacks_group = healths
-                .iter()
-                .any(|it| it.has_volume_without_group(signals));
+            let lacks_group = are_groups_gone(&healths, signals)
+                || healths.iter().any(|it| it.has_volume_without_group(signals));
             RestoreOffer::new(&evidence, lacks_group, now)
         };
         let obstacles =
@@ -357,9 +362,10 @@ impl<'a> HealthAssessor<'a> {
                 need: prerequisite
                     .and_then(MembershipHealth::need)
                     .map_or(need, |other| need.max(other)),
-                cluster: state.etcd_cluster.cluster.clone(),
                 is_waiting: prerequisite.is_some(),
-                is_not_main: !state.etcd_cluster.is_main(),
+                may_be_intended: false,
+                lacks_quorum: false,
+                are_groups_gone: false,
             },
             faults,
             verify_first: point_to_verify_first(state, need)

@@ -9,7 +9,8 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::restores::UnfinishedRestore;
-use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, VolumeId, Zone};
+use super::urgency::Urgency;
+use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::members::HealthFault;
 use crate::model::members::lost::MemberLoss;
@@ -59,7 +60,7 @@ pub struct HealthReport {
     pub(super) has_fresh_wipe: bool,
     /// The last point that each late undo has left behind.
     pub(super) left_behind: Vec<Slot>,
-    /// The sort key for lists of etcd clusters.
+    /// What decides its place in a list of etcd clusters.
     pub(super) urgency: Urgency,
     /// Instructions to verify a recovery point, if no other step is safe before that.
     pub(super) verify_first: Option<Text>,
@@ -96,18 +97,6 @@ pub struct HealthReport {
     pub(super) is_being_copied: bool,
     /// Whether `verify` cannot read the newest complete recovery point.
     pub(super) is_unsupported: bool,
-}
-
-/// A sort key that puts the most urgent etcd cluster first.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Urgency {
-    /// The required action. If this etcd cluster must wait for another etcd cluster's repair, it is
-    /// ranked no more urgent than the other etcd cluster.
-    pub(super) need: Need,
-    pub(super) cluster: Cluster,
-    /// Whether another etcd cluster must be repaired first.
-    pub(super) is_waiting: bool,
-    pub(super) is_not_main: bool,
 }
 
 impl HealthReport {

@@ -21,6 +21,7 @@ mod next_steps;
 // Results: detailed for the dashboard, and summarized for `status`.
 mod assessment;
 mod report;
+mod urgency;
 
 // Findings from etcd-manager's backup stores, if their location is known.
 mod store;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::health::HealthAssessor;
 use super::health_report::{HealthReport, MemberHealth};
-
+use super::urgency::sort_by_urgency;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
@@ -28,10 +28,10 @@ pub fn list_statuses(
     statuses(assessor.assess_all(&states))
 }
 
-/// Converts health results into statuses, most urgent first. Within a cluster, `main` wins ties.
+/// Converts health results into statuses, most urgent first.
 pub(super) fn statuses(all: impl IntoIterator<Item = HealthReport>) -> Vec<EtcdClusterStatus> {
     let mut all = Vec::from_iter(all);
-    all.sort_by(|a, b| a.urgency.cmp(&b.urgency));
+    sort_by_urgency(&mut all, |report| report);
     all.into_iter().map(status).collect()
 }
 

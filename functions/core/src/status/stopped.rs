@@ -36,7 +36,7 @@ pub(super) fn rank_last(reports: &mut [HealthReport], mut stopped: BTreeSet<&Clu
     }
     for report in reports {
         if stopped.contains(&report.etcd_cluster.cluster) {
-            report.urgency.need = report.urgency.need.max(Need::Recount);
+            report.urgency.may_be_intended = true;
         }
     }
 }

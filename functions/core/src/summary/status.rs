@@ -1,5 +1,7 @@
 //! Summarizes etcd cluster status and recovery point listings.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Step, Text};
 use etcd_backup_contract::copy;
 use etcd_backup_contract::diagnosis::{group_by_diagnosis, shared_headline};
@@ -7,8 +9,7 @@ use etcd_backup_contract::humanize::{count, etcd_clusters, format_utc};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::printable;
 use etcd_backup_contract::restore::{ListResult, Mode};
-use etcd_backup_contract::status::several_healthy_clusters;
-use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need, Status, has_several_clusters};
 use etcd_backup_contract::summary::Summary;
 use etcd_backup_contract::warning::WarningType;
 
@@ -48,13 +49,22 @@ pub(super) fn summarize_list(list: &ListResult) -> Summary {
         let copies = copy::headline(&list.copies);
         return Summary::new(copies.unwrap_or_else(|| format!("Listed {points}.")));
     };
-    if list.suggestion.is_none()
-        && let Some(clusters) = several_healthy_clusters(&list.etcd_clusters)
-    {
-        let (all, names) = (count(clusters.len(), "cluster"), printable::list(&clusters));
-        return Summary::new(format!("{all} are backed up: {names}."))
-            .with_left_behind(&list.etcd_clusters)
-            .with_sentence("To plan a restore, add `cluster` with one of those names.");
+    // Steps come first, so no cluster has any if the first has none.
+    if most_urgent.need == Need::Nothing && most_urgent.next_steps.is_empty() {
+        let existing = list
+            .etcd_clusters
+            .iter()
+            .filter(|it| it.need == Need::Nothing);
+        let clusters: BTreeSet<String> = existing.map(|it| it.cluster.clone()).collect();
+        if list.suggestion.is_none() && clusters.len() > 1 {
+            let (all, names) = (
+                count(clusters.len(), "cluster"),
+                printable::list(&Vec::from_iter(clusters)),
+            );
+            return Summary::new(format!("{all} are backed up: {names}."))
+                .with_left_behind(&list.etcd_clusters)
+                .with_sentence("To plan a restore, add `cluster` with one of those names.");
+        }
     }
     let summary = summarize_states(most_urgent, others, list);
     let details = most_urgent.next_steps.iter().map(|step| &step.details);
@@ -125,11 +135,18 @@ fn with_restore_advice(
         let time = format_utc(pending.recovery_point);
         summary = summary.with_sentence(&format!("EBS is still copying recovery point {time}."));
     }
+    let needs_restore = matches!(
+        state.need,
+        Need::Restore | Need::Compare | Need::Recount | Need::Deleted
+    );
     match &list.suggestion {
         Some(advice) if advice.requires_setting() => summary.with_sentence(
             "Decide whether to restore another tool's snapshots, as in `suggestion`.",
         ),
         Some(advice) => with_suggestion(summary, advice),
+        None if has_several_clusters(&list.etcd_clusters) && !needs_restore => {
+            summary.with_sentence("To plan a restore, add `cluster`.")
+        }
         None => summary.with_sentence(&format!(
             "There is no usable recovery point of {}.",
             etcd_clusters([etcd_cluster])

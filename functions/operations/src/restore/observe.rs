@@ -298,7 +298,7 @@ pub(crate) async fn for_list(
         }
     }
     let groups = async {
-        if observed.has_detached_member() || observed.has_dormant_cluster(time::now()) {
+        if observed.has_detached_member() || observed.has_cluster_without_volumes() {
             Box::pin(list_groups(auto_scaling)).await
         } else {
             Ok(Vec::new())

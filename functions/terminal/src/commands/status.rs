@@ -233,7 +233,13 @@ fn add_first_step(screen: &mut Screen, status: &status::Status, session: &CliSes
         return;
     }
     let current = session.related.current.clone();
-    if hidden.is_empty() {
+    let first = status.etcd_clusters.first();
+    if let Some(state) = first.filter(|it| it.need == Need::Nothing && !it.next_steps.is_empty()) {
+        screen.command(
+            format!("To see the steps that may be left for {}", state.cluster),
+            CommandLine::status(Some(&state.cluster)).switch(flag::VERBOSE),
+        );
+    } else if hidden.is_empty() {
         let list = CommandLine {
             command: "list".into(),
             ..current

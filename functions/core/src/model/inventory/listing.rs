@@ -5,10 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use etcd_backup_contract::recover::Execution;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{links, text};
-use jiff::Timestamp;
 
 use super::classified::ClassifiedSnapshots;
-use super::missing::is_recent;
 use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::node_state::InactiveNodes;
 use crate::model::ec2::status_checks::StatusChecks;
@@ -56,25 +54,20 @@ impl Ec2Listing {
         volumes.any(|volume| !volume.is_attached() && volume_etcd_cluster(volume).is_some())
     }
 
-    /// Returns whether a cluster has neither volumes nor a recent backup. Only its groups then show
-    /// that it was not deleted.
+    /// Returns whether a cluster has backups, but no volume. Only its groups then show whether it was
+    /// deleted.
     #[must_use]
-    pub fn has_dormant_cluster(&self, now: Timestamp) -> bool {
+    pub fn has_cluster_without_volumes(&self) -> bool {
         let all = self.snapshots.etcd_clusters().into_iter();
-        let mut dormant: BTreeSet<&Cluster> = all.map(|id| &id.cluster).collect();
-        for backup in &self.snapshots.trusted {
-            if is_recent(backup.slot.time(), now) {
-                dormant.remove(&backup.member_ref.etcd_cluster.cluster);
-            }
-        }
+        let mut clusters: BTreeSet<&Cluster> = all.map(|id| &id.cluster).collect();
         let volumes = self
             .volumes
             .iter()
             .filter(|it| !it.is_deleting_or_deleted());
         for etcd_cluster in volumes.filter_map(volume_etcd_cluster) {
-            dormant.remove(&etcd_cluster.cluster);
+            clusters.remove(&etcd_cluster.cluster);
         }
-        !dormant.is_empty()
+        !clusters.is_empty()
     }
 
     pub(crate) fn execution_for(&self, cluster: &Cluster) -> ExecutionState {

@@ -6,8 +6,7 @@ use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::error::Refusal;
 use etcd_backup_contract::humanize::time_with_age;
 use etcd_backup_contract::restore::{Event, ListResult, Mode, ResolvedRequest};
-use etcd_backup_contract::status::several_healthy_clusters;
-use etcd_backup_contract::status::{EtcdClusterStatus, Need};
+use etcd_backup_contract::status::{EtcdClusterStatus, Need, has_several_clusters};
 use etcd_backup_contract::text;
 use jiff::Timestamp;
 
@@ -23,7 +22,6 @@ use crate::model::inventory::listing::Ec2Listing;
 use crate::model::members::HealthSignals;
 use crate::model::point::advice::no_copies_refusal;
 use crate::model::point::deletion::accepted_at;
-use crate::model::point::grouping::group_points;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::RestoreSettings;
 use crate::restore::request::validated::ListRequest;
@@ -60,29 +58,27 @@ pub fn suggest_restore(
     let standby = urgent_standby(listing, statuses, list, now);
     let (id, newest) = match &standby {
         Some(standby) => (standby.id.clone(), None),
-        None if list.source_region.is_none() && several_healthy_clusters(statuses).is_some() => {
-            return None;
-        }
         None => most_urgent(statuses)?,
     };
-    let trusted = listing.snapshots.trusted.iter();
-    let own = trusted.filter(|snapshot| snapshot.member_ref.etcd_cluster == id);
-    let points = group_points(own.cloned().collect())
-        .remove(&id)
-        .unwrap_or_default();
-    let catalog = DataCatalog::new(&id, &points, &listing.snapshots, &listing.volumes, now);
-    if standby.is_none() && comes_before_restore(statuses.first()?.need, list, &catalog) {
+    let signals = HealthSignals::from_volumes(&listing.volumes);
+    let evidence = ClusterEvidence::collect(signals, &listing.snapshots, &id, now);
+    let (points, catalog) = (&evidence.own.points, &evidence.own.catalog);
+    if standby.is_none() && comes_before_restore(statuses.first()?.need, list, catalog) {
         return None;
     }
-    let history = choose_history(&catalog, standby.as_ref(), list, here)?;
+    // A rehearsal would pick one of several clusters by its name.
+    let is_asked_for = standby.is_some() || list.source_region.is_some();
+    if !is_asked_for && has_several_clusters(statuses) && !evidence.own.needs_restore(None) {
+        return None;
+    }
+    let history = choose_history(catalog, standby.as_ref(), list, here)?;
     if let Some(copies) = history.copies() {
         // Volumes that were just restored need a backup, not the same copies again.
         let is_lost = statuses.first().is_some_and(|it| it.need == Need::Restore);
         if copies.is_restored && !is_lost {
             return None;
         }
-        let is_asked_for = standby.is_some() || list.source_region.is_some();
-        if copies.is_deleted() && !is_asked_for && !lives_on_here(&catalog, &points) {
+        if copies.is_deleted() && !is_asked_for && !lives_on_here(catalog, points) {
             return None;
         }
     }
@@ -94,7 +90,7 @@ pub fn suggest_restore(
     let request = ResolvedRequest::new(options, id.cluster.as_str(), id.name.as_str(), None);
     let advisor = Advisor {
         etcd_cluster: &id,
-        catalog: &catalog,
+        catalog,
         copied_from: None,
         wanted: &DataRequest::default(),
         request: &request,
@@ -106,8 +102,6 @@ pub fn suggest_restore(
         foreign: settings.foreign,
         now,
     };
-    let signals = HealthSignals::from_volumes(&listing.volumes);
-    let evidence = ClusterEvidence::collect(signals, &listing.snapshots, &id, now);
     let suggest = |advice| ListSuggestion {
         advice,
         is_about_copies: !matches!(history, HistoryChoice::Local),

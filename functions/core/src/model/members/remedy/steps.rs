@@ -56,7 +56,13 @@ impl MembershipHealth<'_> {
                 repair.steps.splice(1..1, start.steps);
                 repair
             }
-            Need::Attach => detached_volume_steps(&self.faults_by_kind(&[Detached])).into(),
+            Need::Attach => {
+                let mut step = detached_volume_step(&self.faults_by_kind(&[Detached]));
+                if !self.has_quorum_on(Volume::is_attached) {
+                    step = text!["Too few volumes are attached for a quorum. ", step];
+                }
+                vec![step].into()
+            }
             Need::Rejoin => self.replace_lost_steps(),
             Need::Outage => self.outage_steps(),
             Need::Enlarge => enlarge_volume_steps(etcd_cluster, &self.faults_by_kind(&[Full])),
@@ -121,7 +127,7 @@ impl MembershipHealth<'_> {
             steps.extend(start_nodes_steps(&self.etcd_cluster, &stopped));
         }
         if !detached.is_empty() {
-            steps.extend(detached_volume_steps(&detached));
+            steps.push(detached_volume_step(&detached));
         }
         steps.push(self.health_check_step());
         steps.push(confirm_fix_step(&self.etcd_cluster));
@@ -295,15 +301,15 @@ fn inactive_node_advice(node: &InactiveNode) -> Text {
     }
 }
 
-fn detached_volume_steps(faults: &[&HealthFault]) -> Vec<Text> {
+fn detached_volume_step(faults: &[&HealthFault]) -> Text {
     let members = humanize::members(faults.iter().map(|fault| &fault.member));
-    vec![text![
+    text![
         "No node has attached the volume of {members}. The nodes may still be booting. Do not \
          restore: the volumes are still there. If they are still detached in ten minutes, \
          check that the control-plane nodes run, and read their logs (",
         links::DETACHED_VOLUMES,
         ")"
-    ]]
+    ]
 }
 
 fn list_activities_command(group: &ScalingGroup) -> Shell {

@@ -8,6 +8,7 @@ mod deletion;
 mod divergence;
 mod health;
 mod members;
+mod names;
 mod new_data;
 mod nodes;
 mod points;

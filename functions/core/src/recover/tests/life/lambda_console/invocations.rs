@@ -2,10 +2,12 @@
 
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::restore::{Event, ListResult, Response, RestoreResult};
+use etcd_backup_contract::status::EtcdClusterStatus;
 use etcd_backup_contract::summary::Summary;
 
 use crate::model::ec2::scope::ClusterSet;
 use crate::model::inventory::list::{ListOptions, list_points};
+use crate::model::inventory::listing::Ec2Listing;
 use crate::model::restore_tags::id::RestoreId;
 use crate::recover::tests::life::ClusterLifecycle;
 use crate::recover::tests::life::functions::settings;
@@ -31,12 +33,8 @@ impl ClusterLifecycle {
             JointOperation::from_event(event, &ClusterSet::ALL, &RestoreId::new(now, 0));
         let result = match operation.expect("a suggested event should be valid") {
             JointOperation::List(request) => {
-                let list = self.list(&request);
-                return Ok(Reply {
-                    suggestion: list.suggestion.clone(),
-                    summary: summary::rules::summarize_and_check(&Response::List(list), event, now),
-                    result: None,
-                });
+                let statuses = self.list_statuses(&request.scope);
+                return Ok(self.list(self.listing(), statuses, &request, event));
             }
             JointOperation::Plan(parts) => {
                 let plans = self.plan_parts(&parts)?;
@@ -66,15 +64,19 @@ impl ClusterLifecycle {
         })
     }
 
-    fn list(&self, request: &restore::ListRequest) -> ListResult {
-        let scope = &request.scope;
-        let (listing, now) = (self.listing(), self.sim.now);
+    pub(in crate::recover::tests::life) fn list(
+        &self,
+        listing: Ec2Listing,
+        etcd_clusters: Vec<EtcdClusterStatus>,
+        request: &restore::ListRequest,
+        event: &Event,
+    ) -> Reply {
+        let now = self.sim.now;
         let options = ListOptions {
-            scope,
+            scope: &request.scope,
             limit: request.limit,
             max_skew: settings().max_skew,
         };
-        let etcd_clusters = self.list_statuses(scope);
         let suggestion = restore::suggest_restore(
             &listing,
             &etcd_clusters,
@@ -93,7 +95,11 @@ impl ClusterLifecycle {
         if let Some(suggestion) = suggestion {
             suggestion.add_to(&mut list);
         }
-        list
+        Reply {
+            suggestion: list.suggestion.clone(),
+            summary: summary::rules::summarize_and_check(&Response::List(list), event, now),
+            result: None,
+        }
     }
 
     pub(in crate::recover::tests::life) fn invoke_verify(
