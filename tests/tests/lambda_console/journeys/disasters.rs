@@ -317,6 +317,27 @@ async fn interrupted_deletion_is_reported_and_its_volumes_are_kept() {
 }
 
 #[tokio::test]
+async fn intact_volumes_are_asked_about_if_the_groups_cannot_be_read() {
+    let account = LocalAws::account();
+    let mut journey = backed_up_node(&account).await;
+    journey.stop_nodes().await;
+    let failure = account.fail_next("DescribeAutoScalingGroups").always();
+    failure.with_error("AccessDenied", 403).await;
+    let volumes = account.volumes().await;
+    let mut event: Value = serde_json::from_str(&blocks(DELETION, "json").remove(0)).unwrap();
+    event["at"] = json!(clock::now().strftime("%F %R").to_string());
+
+    for event in [json!({"cluster": CLUSTER}), event] {
+        let planned = journey.send("plan", &event).await;
+        let asked = journey.follow_to_end(planned).await;
+
+        assert_eq!(account.volumes().await, volumes);
+        let answer = events_with(&asked["suggestion"]["message"], "replace").remove(0);
+        assert!(journey.send("plan", &answer).await["apply"].is_object());
+    }
+}
+
+#[tokio::test]
 async fn commands_leave_an_unversioned_store_alone() {
     let account = LocalAws::account();
     let journey = backed_up_node(&account).await;
@@ -340,6 +361,7 @@ async fn restore_without_groups_links_to_the_section_and_resizes_no_group() {
     let planned = journey.follow(&status).await;
     let applied = journey.follow(&planned).await;
 
+    assert!(summary(&status).contains("#restore-a-deleted-cluster"));
     let [before, after] = [planned, applied].map(|it| it["next_steps"].to_string());
     assert!(before.contains("#restore-a-deleted-cluster"), "{before}");
     assert!(!after.contains("aws autoscaling"), "{after}");

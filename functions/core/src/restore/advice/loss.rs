@@ -198,7 +198,7 @@ pub(super) fn ask_about_stopped_nodes(situation: &Situation<'_>) -> Option<Offer
     let is_stopped = matches!(diagnosis.need, Some(Need::Start | Need::Attach))
         && diagnosis.health.only_lacks_nodes()
         && diagnosis.wait.is_none();
-    if request.replace || !names_time || !(is_stopped || is_half_deleted(situation)) {
+    if request.replace || !((names_time && is_stopped) || may_be_stopped(situation)) {
         return None;
     }
     let (id, event) = (
@@ -219,15 +219,18 @@ pub(super) fn ask_about_stopped_nodes(situation: &Situation<'_>) -> Option<Offer
     })
 }
 
-/// Returns whether the request names the time of a deletion that has spared the volumes.
-pub(super) fn is_half_deleted(situation: &Situation<'_>) -> bool {
+/// Returns whether intact volumes are detached, and no group shows whether their nodes were stopped.
+/// The groups are unknown, or the request names the time at which they were deleted.
+pub(super) fn may_be_stopped(situation: &Situation<'_>) -> bool {
     situation.diagnosis.as_ref().is_some_and(|diagnosis| {
-        let health = diagnosis.health;
-        situation.wanted.limit.is_some()
+        let (health, signals) = (diagnosis.health, diagnosis.health.signals);
+        let is_unknown =
+            signals.groups.is_none() && !health.has_quorum_without(health.detached().len());
+        let is_deleted = situation.wanted.limit.is_some() && health.lacks_control_plane(signals);
+        (is_unknown || is_deleted)
             && diagnosis.need.is_none()
             && !situation.needs_restore()
             && !situation.is_failover()
-            && health.lacks_control_plane(health.signals)
     })
 }
 

@@ -11,7 +11,7 @@ use etcd_backup_contract::{field, humanize, printable, text};
 
 use super::advise::Suggestion;
 use super::diagnosis::untagged_volumes;
-use super::loss::{ask_about_stopped_nodes, ask_before_widening, is_half_deleted};
+use super::loss::{ask_about_stopped_nodes, ask_before_widening, may_be_stopped};
 use super::offer::{self, Offer};
 use super::other_clusters::OtherEtcdClusters;
 use super::other_history;
@@ -54,7 +54,7 @@ pub(super) fn suggest(
         let question = ask_about_stopped_nodes(situation).filter(|_| !others.has_lost());
         return Some(question.map_or(Suggestion::NoRestore(advice), Suggestion::from));
     }
-    if is_half_deleted(situation)
+    if may_be_stopped(situation)
         && let Some(question) = ask_about_stopped_nodes(situation)
     {
         return Some(question.into());

@@ -170,7 +170,8 @@ proptest! {
         prop_assert_eq!(&applied.members, &planned.members);
         // Only a plan asks a question, which replaces the refusals that would answer it.
         if planned.refusals.iter().any(|it| it.kind == RefusalKind::ChoiceRequired) {
-            prop_assert!(applied.refusals.iter().any(|it| it.kind == RefusalKind::MemberRollback));
+            let replaced = [RefusalKind::MemberRollback, RefusalKind::MemberClaimed];
+            prop_assert!(applied.refusals.iter().any(|it| replaced.contains(&it.kind)));
         } else {
             prop_assert_eq!(&applied.refusals, &planned.refusals);
         }

@@ -153,7 +153,13 @@ fn corrupt_snapshot_requires_allow_corrupt() {
 
 #[test]
 fn claimed_member_requires_replace() {
-    let plan = plan_restore(&base_request(), old_volumes(), snapshots());
+    let mut observed = observation(old_volumes(), snapshots());
+    let plan_with =
+        |observed: &_| crate::restore::plan(observed, &base_request(), &settings(), now()).unwrap();
+    // While the groups are unknown, the nodes may only have been stopped.
+    assert_eq!(refusal_kinds(&plan_with(&observed)), ["ChoiceRequired"]);
+    observed.groups = Some(Vec::new());
+    let plan = plan_with(&observed);
     assert_eq!(refusal_kinds(&plan), ["MemberClaimed"; 3]);
     assert!(
         plan.refusals[0].message.contains("vol-a")

@@ -74,8 +74,8 @@ fn refused_plan_has_no_apply_event() {
         &old_volumes(),
     );
     assert_eq!(
-        (result.outcome, result.apply, result.refusals.len()),
-        (Outcome::Planned, None, 3)
+        (result.outcome, result.apply, result.refusals.is_empty()),
+        (Outcome::Planned, None, false)
     );
 }
 
