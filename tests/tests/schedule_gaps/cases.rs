@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use scenarios::dashboard::Dashboard;
 use scenarios::{LocalAws, clock, events};
 use serde_json::{Value, json};
 
@@ -200,4 +201,30 @@ async fn recover_leads_to_the_data_before_a_recent_wipe() {
     let status = site.plan.invoke(json!({})).await.unwrap();
     assert_eq!(status["etcd_clusters"][0]["need"], "nothing", "{status:#}");
     assert_eq!(site.live_writes().await, Writes::from(["unwanted"]));
+}
+
+#[tokio::test]
+async fn writes_of_a_member_that_joined_since_the_last_backup_take_a_question() {
+    let account = LocalAws::account();
+    let site = Site::start(&account).await;
+    site.write_and_back_up("first").await;
+    site.plane.destroy_volumes("main", &["a"]).await;
+    site.plane.kops_update().await;
+    clock::skip(Duration::from_mins(10));
+    site.plane.destroy_volumes("main", &["b", "c"]).await;
+    let joined = site.live_volumes().await;
+    let dashboard = Dashboard::start(&account).await;
+    let page = dashboard.open(CLUSTER, "main").await;
+    let mut buttons = page.buttons().into_iter();
+    let manual = buttons.find(|it| it.function == "plan").unwrap().event;
+
+    for event in [manual.clone(), json!({})] {
+        assert!(follow_plans(&site, event).await.is_err());
+    }
+
+    assert_eq!(site.live_volumes().await, joined);
+    let asked = site.plan.invoke(manual).await.unwrap();
+    let answer = events_with(&asked["suggestion"]["message"], "replace").remove(0);
+    site.restore_from(answer).await;
+    assert_eq!(site.live_writes().await, Writes::from(["first"]));
 }

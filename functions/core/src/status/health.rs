@@ -345,7 +345,6 @@ impl<'a> HealthAssessor<'a> {
             caution_count: 0,
             has_closing_steps: false,
             finding: diagnosis.finding(),
-            may_have_joined: state.health.may_have_joined(),
             newest: state.newest_complete(),
             verified: state.newest_verified(),
             explanation,

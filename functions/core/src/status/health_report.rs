@@ -1,7 +1,5 @@
 //! The health of one etcd cluster and its members.
 
-use std::collections::BTreeSet;
-
 use etcd_backup_contract::advice::{Remedy, Step, Text};
 use etcd_backup_contract::diagnosis::Diagnosis;
 use etcd_backup_contract::status::{FindingKind, Need};
@@ -9,7 +7,6 @@ use etcd_backup_contract::warning::{Warning, WarningType};
 use jiff::Timestamp;
 
 use super::restores::UnfinishedRestore;
-use super::urgency::Urgency;
 use crate::model::ec2::ids::{EtcdClusterId, Member, VolumeId, Zone};
 use crate::model::ec2::slot::Slot;
 use crate::model::members::HealthFault;
@@ -48,8 +45,6 @@ pub struct HealthReport {
     pub members: Vec<MemberHealth>,
     /// The members that have lost their data, with the remedy.
     pub lost: Option<MemberLoss>,
-    /// The lost members that may have joined on new volumes since the last verified backup.
-    pub(super) may_have_joined: BTreeSet<Member>,
     /// Problems of members that still have their volumes.
     pub faults: Vec<HealthFault>,
     /// The steps to repair the members, if that is the most urgent action.
@@ -97,6 +92,23 @@ pub struct HealthReport {
     pub(super) is_being_copied: bool,
     /// Whether `verify` cannot read the newest complete recovery point.
     pub(super) is_unsupported: bool,
+}
+
+/// What ranks an etcd cluster. Most of it is the same for all that share their nodes.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the bools are independent")]
+pub(super) struct Urgency {
+    /// The required action. If this etcd cluster must wait for another etcd cluster's repair, it is
+    /// ranked no more urgent than the other etcd cluster.
+    pub need: Need,
+    /// Whether another etcd cluster must be repaired first.
+    pub is_waiting: bool,
+    /// Whether the cluster may have been stopped or deleted on purpose, so that it must hide no other
+    /// cluster's problem.
+    pub may_be_intended: bool,
+    /// Whether any etcd cluster on the nodes lacks quorum.
+    pub lacks_quorum: bool,
+    pub are_groups_gone: bool,
 }
 
 impl HealthReport {

@@ -1,5 +1,7 @@
 //! The step for an etcd cluster that has lost quorum. It offers first what works as deployed.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::advice::{Precondition, Remedy, Step, Text};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::status::FindingKind;
@@ -9,8 +11,8 @@ use jiff::Timestamp;
 use super::health_report::HealthReport;
 use crate::model::catalog::DataRequest;
 use crate::model::ec2::commands;
+use crate::model::ec2::ids::Member;
 use crate::model::evidence::ClusterEvidence;
-use crate::model::members::diagnosis::Treatment;
 use crate::model::members::{MembershipHealth, unverified_volumes_advice};
 use crate::model::point::advice::manual_restore_advice;
 
@@ -19,6 +21,8 @@ pub(super) struct RestoreOffer {
     plan: Event,
     is_recover_off: bool,
     may_recovery_keep_more: bool,
+    /// The members whose volumes may have newer data than any recovery point.
+    survivors: BTreeSet<Member>,
     /// Whether kops must create a group before any node could run the restored etcd.
     lacks_group: bool,
 }
@@ -46,10 +50,12 @@ impl RestoreOffer {
             }
         });
         let mut lost = lost_too.chain([own]);
+        let sources = own.health.rebuild_sources().into_iter();
         Self {
             plan: Event::join(plans).unwrap_or_default(),
             is_recover_off: own.health.signals.is_recover_off,
             may_recovery_keep_more: lost.any(|it| may_recovery_keep_more(&it.health)),
+            survivors: sources.map(|(member, _)| member.clone()).collect(),
             lacks_group,
         }
     }
@@ -96,13 +102,9 @@ impl RestoreOffer {
                 ", recover it. ",
                 summary
             ];
-        } else if !health.may_have_joined.is_empty() {
-            let members = humanize::members(&health.may_have_joined);
-            summary = text![
-                "The new volume of {members} is not counted, but may have the latest data, which a \
-                 recovery keeps. ",
-                summary
-            ];
+        } else if !self.survivors.is_empty() {
+            let members = humanize::members(&self.survivors);
+            summary = text!["A recovery can keep any newer data of {members}. ", summary];
         }
         let manual = manual_restore_advice(self.plan.clone().into());
         if self.is_recover_off {
@@ -115,7 +117,6 @@ impl RestoreOffer {
 
 /// A recovery reads the remaining volumes, and keeps the writes on them.
 fn may_recovery_keep_more(health: &MembershipHealth<'_>) -> bool {
-    health.treatment() == Some(Treatment::Rebuild)
+    !health.rebuild_sources().is_empty()
         || health.finding_kind() == Some(FindingKind::UnreadVolumes)
-        || !health.may_have_joined().is_empty()
 }

@@ -45,15 +45,9 @@ impl<'a> EtcdClusterEvidence<'a> {
         if !duplicates.is_empty() {
             return Some(DataOnVolumes::Duplicates(duplicates));
         }
-        if !self.health.can_rebuild() {
-            return None;
-        }
-        let survivors = self.health.survivors();
-        let volumes = self.health.member_list.volumes.iter();
-        let surviving = volumes.filter(|(member, _)| survivors.contains(member));
-        Some(DataOnVolumes::Survivors(
-            surviving.map(|(_, it)| *it).collect(),
-        ))
+        let sources = self.health.rebuild_sources().into_iter();
+        let volumes: Vec<&Volume> = sources.map(|(_, volume)| *volume).collect();
+        (!volumes.is_empty()).then_some(DataOnVolumes::Survivors(volumes))
     }
 
     fn duplicates(&self) -> Vec<(Member, Vec<&'a Volume>)> {

@@ -351,7 +351,7 @@ impl<'a> MembershipHealth<'a> {
     }
 
     /// Returns the lost members that may have joined on an attached volume since it was verified.
-    pub(crate) fn may_have_joined(&self) -> BTreeSet<Member> {
+    pub(super) fn may_have_joined(&self) -> BTreeSet<Member> {
         let attached = self
             .unverified
             .iter()

@@ -3,19 +3,15 @@
 use std::collections::BTreeMap;
 
 use etcd_backup_contract::recover::Way;
-use jiff::SignedDuration;
 
 use super::target::RecoveryTarget;
 use super::unassessed::{MissingEvidence, UnassessedSurvivor};
 use crate::model::ec2::ids::{Member, VolumeId};
-use crate::model::ec2::volume::{Volume, VolumeState};
+use crate::model::ec2::volume::Volume;
 use crate::model::members::DuplicateChoice;
 use crate::model::members::replacement::TaggedVolume;
 use crate::model::raft::quorum;
 use crate::model::recovery::record::{Milestone, RecoveryRecord};
-
-/// The time window in which one kops run creates all of its blank volumes.
-const KOPS_CREATION_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
 /// The members of an etcd cluster that may have survived.
 pub(super) struct SurvivorCandidates<'a> {
@@ -39,7 +35,7 @@ impl<'a> SurvivorCandidates<'a> {
                 continue;
             }
             if !target.members.volumes_with_data.contains(&volume.id)
-                && !may_have_joined(volume, target)
+                && !target.members.may_have_joined_on(volume)
             {
                 continue;
             }
@@ -89,25 +85,6 @@ fn several_volumes(
     }
     let volumes = volumes.iter().map(|volume| volume.id.clone()).collect();
     MissingEvidence::SeveralVolumes { volumes, untag }
-}
-
-/// Returns whether this volume was created blank, but a member may have joined etcd on it since the
-/// last recovery point. A member can join only if etcd has a quorum without the members whose
-/// volumes kops replaced at the same time.
-fn may_have_joined(volume: &Volume, target: &RecoveryTarget<'_>) -> bool {
-    let members = &target.members;
-    let is_blank = |volume: &Volume| {
-        volume.state != VolumeState::Error && !members.volumes_with_data.contains(&volume.id)
-    };
-    let created_together = members
-        .member_list
-        .volumes
-        .iter()
-        .map(|(_, volume)| volume)
-        .filter(|other| is_blank(other))
-        .filter(|other| other.created.duration_since(volume.created).abs() < KOPS_CREATION_WINDOW)
-        .count();
-    is_blank(volume) && members.has_quorum_without(created_together)
 }
 
 /// Returns whether the last recovery involving this volume left it retired. The volume can still

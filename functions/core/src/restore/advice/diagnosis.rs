@@ -93,8 +93,8 @@ pub(super) fn warnings(
         return Vec::new();
     };
     // Until `replace` is set, the suggestion asks about a survivor.
-    let is_asked =
-        diagnosis.health.can_rebuild() && !situation.request.replace && !situation.is_failover();
+    let can_rebuild = !diagnosis.health.rebuild_sources().is_empty();
+    let is_asked = can_rebuild && !situation.request.replace && !situation.is_failover();
     let mut warnings = Vec::from_iter(diagnosis.health.warning());
     for advice in untagged_volumes(situation)
         .into_iter()
