@@ -77,6 +77,53 @@ async fn resumed_rollback_stays_in_force_once_the_old_volumes_are_deleted() {
 }
 
 #[tokio::test]
+async fn retried_backup_does_not_turn_a_resumed_rollback_into_a_wipe() {
+    let account = LocalAws::account();
+    let site = Site::start(&account).await;
+    let good = site.write_and_back_up("good").await;
+    site.write("bad").await;
+    site.stop_nodes().await;
+    let planned = follow_plans(&site, rollback(&good)).await.unwrap();
+    let denial = account.fail_next("CreateTags").always();
+    denial.with_error("UnauthorizedOperation", 403).await;
+    let apply = &planned["apply"];
+    site.restore.invoke(apply.clone()).await.unwrap_err();
+    account.clear_faults().await;
+    clock::skip(Duration::from_hours(1));
+
+    let scheduled = site.back_up().await;
+    clock::skip(Duration::from_mins(1));
+    site.back_up_manually().await;
+    site.finish(apply).await;
+    site.retry(&scheduled).await;
+    site.write_and_back_up("new").await;
+
+    let status = site.plan.invoke(json!({})).await.unwrap();
+    assert_eq!(status["etcd_clusters"][0]["need"], "nothing", "{status:#}");
+    site.plane.destroy_volumes("main", &ALL_MEMBERS).await;
+    let planned = follow_plans(&site, json!({})).await.unwrap();
+    assert_eq!(site.planned_writes(&planned), Writes::from(["good", "new"]));
+}
+
+#[tokio::test]
+async fn retried_backup_does_not_shorten_the_lag_of_a_stopped_cluster() {
+    let account = LocalAws::account();
+    let site = Site::start(&account).await;
+    let expires_next = site.write_and_back_up("first").await;
+    site.write_and_back_up("second").await;
+    site.write_and_back_up("third").await;
+    site.stop_nodes().await;
+
+    for _ in 0..2 {
+        clock::skip(Duration::from_hours(1));
+        let point = site.back_up().await;
+        site.retry(&point).await;
+    }
+
+    assert!(site.has_point(&expires_next).await);
+}
+
+#[tokio::test]
 async fn restored_point_is_held_if_no_snapshot_shows_the_blank_volumes() {
     let account = LocalAws::account();
     let site = Site::start(&account).await;

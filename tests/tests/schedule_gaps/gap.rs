@@ -11,6 +11,8 @@ use super::site::Site;
 /// Shorter than the timeout of a call.
 const LONG_DELAY: Duration = Duration::from_secs(12);
 const SHORT_DELAY: Duration = Duration::from_secs(2);
+/// Lets a manual point begin in a later second than the scheduled one.
+const MANUAL_DELAY: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -22,6 +24,16 @@ pub(super) enum Gap {
     /// The backup lists the volumes before this call, which begins a step. Its snapshots start
     /// after the step.
     AroundStep(Call),
+}
+
+/// What follows the backup in a gap.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Retry {
+    None,
+    /// Lambda delivers the scheduled event again after the operator's next step.
+    Plain,
+    /// The same, but the gap also has a manual backup.
+    AfterManualBackup,
 }
 
 /// A call that changes something.
@@ -36,6 +48,9 @@ pub(super) struct Call {
 pub(super) struct Schedule<'a> {
     site: &'a Site<'a>,
     gap: Option<&'a Gap>,
+    retry: Retry,
+    /// The point whose scheduled event is yet to be retried.
+    due_retry: Cell<Option<String>>,
     steps: Cell<usize>,
     /// The number of changes that came before each step.
     step_starts: RefCell<Vec<usize>>,
@@ -44,10 +59,12 @@ pub(super) struct Schedule<'a> {
 }
 
 impl<'a> Schedule<'a> {
-    pub(super) fn new(site: &'a Site<'a>, gap: Option<&'a Gap>) -> Self {
+    pub(super) fn new(site: &'a Site<'a>, gap: Option<&'a Gap>, retry: Retry) -> Self {
         Self {
             site,
             gap,
+            retry,
+            due_retry: Cell::default(),
             steps: Cell::new(0),
             step_starts: RefCell::default(),
             is_running: Mutex::default(),
@@ -87,17 +104,35 @@ impl<'a> Schedule<'a> {
                     snapshot.delay_request(LONG_DELAY).await;
                 }
             }
-            self.site.back_up().await;
-            account.clear_faults().await;
+            self.back_up().await;
         };
         tokio::join!(procedure, backup).0
+    }
+
+    async fn back_up(&self) {
+        let point = self.site.back_up().await;
+        self.site.account.clear_faults().await;
+        if self.retry == Retry::AfterManualBackup {
+            clock::sleep(MANUAL_DELAY).await;
+            self.site.back_up_manually().await;
+        }
+        if self.retry != Retry::None {
+            self.due_retry.set(Some(point));
+        }
+    }
+
+    pub(super) async fn retry_if_due(&self) {
+        if let Some(point) = self.due_retry.take() {
+            self.site.retry(&point).await;
+        }
     }
 
     /// Marks the end of one of the operator's steps.
     pub(super) async fn end_step(&self) {
         let _running = self.is_running.lock().await;
+        self.retry_if_due().await;
         if self.gap == Some(&Gap::AfterSteps(self.steps.get())) {
-            self.site.back_up().await;
+            self.back_up().await;
         }
         self.steps.set(self.steps.get() + 1);
         if self.gap.is_none() {

@@ -1,7 +1,8 @@
 //! A scheduled backup at any moment of a restore loses nothing, and causes no false report.
 //!
 //! Each procedure first runs without such a backup. That run shows the gaps, and what must come out
-//! when a backup falls into one of them. CI tries a sample. `GAPS=all` tries them all.
+//! when a backup falls into one of them. CI tries a sample, in which the retries take turns.
+//! `GAPS=all` tries every gap with every retry.
 
 mod cases;
 mod gap;
@@ -11,10 +12,12 @@ mod site;
 
 use std::env;
 
+use self::gap::{Gap, Retry};
 use self::procedure::{Incident, Procedure, Stages};
 
 /// The sample has every gap with this distance.
 const SAMPLE_STEP: usize = 9;
+const RETRIES: [Retry; 3] = [Retry::AfterManualBackup, Retry::Plain, Retry::None];
 
 /// Checks the procedures for an incident. The sample has only the one with these stages and undo.
 async fn check(incident: Incident, sampled: (Stages, bool)) {
@@ -28,8 +31,7 @@ async fn check(incident: Incident, sampled: (Stages, bool)) {
                     stages,
                     is_undone,
                 };
-                let step = if tries_all { 1 } else { SAMPLE_STEP };
-                failures.extend(find_failures(procedure, step).await);
+                failures.extend(find_failures(procedure, tries_all).await);
             }
         }
     }
@@ -37,21 +39,28 @@ async fn check(incident: Incident, sampled: (Stages, bool)) {
 }
 
 #[expect(clippy::print_stdout, reason = "shows the progress of a long run")]
-async fn find_failures(procedure: Procedure, step: usize) -> Vec<String> {
-    let (expected, gaps) = procedure.run(None).await;
+async fn find_failures(procedure: Procedure, tries_all: bool) -> Vec<String> {
+    let (expected, gaps) = procedure.run(None, Retry::None).await;
     let expected = expected.unwrap_or_else(|error| panic!("{procedure:?}: {error}"));
     assert_eq!(expected, procedure.right_outcome(), "{procedure:?}");
     println!("{procedure:?} has {} gaps", gaps.len());
 
+    let cases: Vec<(&Gap, Retry)> = if tries_all {
+        let with_each_retry = |gap| RETRIES.map(|retry| (gap, retry));
+        gaps.iter().flat_map(with_each_retry).collect()
+    } else {
+        let sample = gaps.iter().step_by(SAMPLE_STEP);
+        sample.zip(RETRIES.into_iter().cycle()).collect()
+    };
     let mut failures = Vec::new();
-    for gap in gaps.into_iter().step_by(step) {
-        let (outcome, _) = procedure.run(Some(&gap)).await;
+    for (gap, retry) in cases {
+        let (outcome, _) = procedure.run(Some(gap), retry).await;
         if !outcome
             .as_ref()
             .is_ok_and(|outcome| procedure.is_as_good(outcome, &expected))
         {
             failures.push(format!(
-                "{procedure:?}, {gap:?}: {outcome:?} instead of {expected:?}"
+                "{procedure:?}, {gap:?}, {retry:?}: {outcome:?} instead of {expected:?}"
             ));
         }
     }

@@ -7,7 +7,7 @@ use scenarios::executions::STEP_TIMEOUT;
 use scenarios::{LocalAws, clock};
 use serde_json::{Value, json};
 
-use super::gap::{Gap, Schedule};
+use super::gap::{Gap, Retry, Schedule};
 use super::ledger::Writes;
 use super::site::Site;
 use crate::etcds::CLUSTER;
@@ -70,16 +70,21 @@ impl Procedure {
     }
 
     /// Returns the outcome with a backup in this gap. Without one, also returns all gaps.
-    pub(super) async fn run(self, gap: Option<&Gap>) -> (Result<Outcome, Obstacle>, Vec<Gap>) {
+    pub(super) async fn run(
+        self,
+        gap: Option<&Gap>,
+        retry: Retry,
+    ) -> (Result<Outcome, Obstacle>, Vec<Gap>) {
         let account = LocalAws::account();
         let site = Site::start(&account).await;
         let event = Box::pin(self.have_incident(&site)).await;
-        let schedule = Schedule::new(&site, gap);
+        let schedule = Schedule::new(&site, gap, retry);
         let restored = if self.incident == Incident::BadWriteWithRecover {
             Box::pin(schedule.during(self.recover(&site, &schedule, event))).await
         } else {
             Box::pin(schedule.during(self.restore(&site, &schedule, event))).await
         };
+        schedule.retry_if_due().await;
         let gaps = schedule.gaps().await;
         let outcome = match restored {
             Ok(restored) => Box::pin(self.observe(&site, restored)).await,

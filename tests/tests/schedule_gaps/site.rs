@@ -1,6 +1,7 @@
 //! A running cluster whose `main` makes progress, with the stack's functions and its schedule.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use scenarios::control_plane::{ControlPlane, Joining};
@@ -23,6 +24,8 @@ pub(crate) struct Site<'a> {
     pub plan: RunningFunction,
     pub restore: RunningFunction,
     pub(super) ledger: RefCell<Ledger>,
+    /// The snapshots of which `verify` has been notified.
+    notified: RefCell<BTreeSet<String>>,
 }
 
 impl<'a> Site<'a> {
@@ -40,6 +43,7 @@ impl<'a> Site<'a> {
             plan: start(TestFunction::plan()).await,
             restore: start(TestFunction::named("restore")).await,
             ledger: RefCell::default(),
+            notified: RefCell::default(),
         }
     }
 
@@ -110,6 +114,36 @@ impl<'a> Site<'a> {
             assert!(is_backed_up, "{volume} has no snapshot: {result:#?}");
         }
 
+        self.verify_new_snapshots().await;
+        slot
+    }
+
+    /// Takes a manual backup, and verifies it.
+    pub(crate) async fn back_up_manually(&self) {
+        self.run_backup(json!({})).await;
+    }
+
+    /// Delivers the scheduled event of this point again, as Lambda does after a failure.
+    pub(crate) async fn retry(&self, point: &str) {
+        self.run_backup(events::scheduled(point)).await;
+    }
+
+    /// Such a run may be incomplete, because a member has no volume, or another than in its point.
+    async fn run_backup(&self, event: Value) {
+        self.update_ledger().await;
+        if let Err(error) = self.backup.invoke(event).await {
+            assert_eq!(error.error_type, "BackupIncomplete", "{error}");
+        }
+        self.update_ledger().await;
+        self.verify_new_snapshots().await;
+    }
+
+    async fn verify_new_snapshots(&self) {
+        let mut snapshots = self.account.snapshots().await;
+        snapshots.retain(|it| {
+            it.tags.contains_key("etcd-backup/recovery-point")
+                && self.notified.borrow_mut().insert(it.id.clone())
+        });
         let notifications: Vec<_> = snapshots
             .iter()
             .map(|snapshot| events::snapshot_notification(&snapshot.id, "succeeded"))
@@ -118,7 +152,6 @@ impl<'a> Site<'a> {
             let batch = events::sqs_batch(&notifications);
             self.verify.invoke(batch).await.unwrap();
         }
-        slot
     }
 
     /// Makes a write, and takes the next hour's backup. Returns the point's time.

@@ -163,7 +163,7 @@ pub(crate) fn plan_prune(
     let newest_complete = newest_valid(points);
     let mut kept = keep_reasons(points, current_slot, policy, protections);
     if protections.is_stopped && protections.paused.is_none() {
-        let (recent, earlier) = split_at_lag(points);
+        let (recent, earlier) = split_at_lag(points, current_slot);
         let mut kept_earlier = keep_reasons(earlier, current_slot, policy, protections);
         kept_earlier.retain(|_, reasons| !reasons.is_empty());
         let recent = recent.iter().map(|point| point.slot);

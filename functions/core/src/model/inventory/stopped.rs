@@ -5,6 +5,7 @@
 
 use jiff::SignedDuration;
 
+use crate::model::ec2::slot::Slot;
 use crate::model::point::recovery_point::RecoveryPoint;
 
 const LAG: SignedDuration = SignedDuration::from_hours(2);
@@ -12,13 +13,18 @@ const LAG: SignedDuration = SignedDuration::from_hours(2);
 const MIN_LAG_POINTS: usize = 2;
 
 /// Splits the points into the most recent ones, which must not make any point expire, and the rest.
-pub(super) fn split_at_lag(newest_first: &[RecoveryPoint]) -> (&[RecoveryPoint], &[RecoveryPoint]) {
-    let is_recent = |point: &RecoveryPoint| newest_first[0].slot.since(point.slot) < LAG;
-    let mut recent = newest_first.partition_point(is_recent);
+/// A retried run finds its own point, and perhaps later ones, so the lag counts only earlier points.
+pub(super) fn split_at_lag(
+    newest_first: &[RecoveryPoint],
+    run: Slot,
+) -> (&[RecoveryPoint], &[RecoveryPoint]) {
+    let since_run = newest_first.partition_point(|point| point.slot >= run);
+    let earlier = &newest_first[since_run..];
+    let mut recent = earlier.partition_point(|point| earlier[0].slot.since(point.slot) < LAG);
     // Manual backups before a rollback must not use up the lag.
-    let scheduled = (1..).zip(newest_first).filter(|(_, it)| !it.is_manual());
+    let scheduled = (1..).zip(earlier).filter(|(_, it)| !it.is_manual());
     for (count, _) in scheduled.take(MIN_LAG_POINTS) {
         recent = recent.max(count);
     }
-    newest_first.split_at(recent)
+    newest_first.split_at(since_run + recent)
 }

@@ -108,7 +108,7 @@ pub(super) fn find_switches<'a>(
 }
 
 /// Returns when restored volumes came into use, within `possible`: no earlier than the last snapshot
-/// of older volumes before their own first point.
+/// of older volumes before their own first snapshot.
 pub(super) fn date_restore(
     restored: &[VolumeOrigin<'_>],
     possible: RangeInclusive<Timestamp>,
@@ -118,13 +118,12 @@ pub(super) fn date_restore(
     let earliest = *possible.start();
     let is_restored =
         |snapshot: &ManagedSnapshot| restored.iter().any(|it| *it.id == snapshot.volume.id);
-    let own_points = points
-        .iter()
-        .filter(|point| point.snapshots.iter().any(is_restored));
-    let first_own = own_points.map(RecoveryPoint::started).min();
+    // A retried backup can add them to a point that began before the restore.
+    let snapshots = points.iter().flat_map(|point| &point.snapshots);
+    let own = snapshots.clone().filter(|it| is_restored(it));
+    let first_own = own.map(|it| it.started).min();
 
     // Newer volumes belong to a later restore, which has been undone since.
-    let snapshots = points.iter().flat_map(|point| &point.snapshots);
     let backed_up = snapshots.clone().filter(|it| it.started < earliest);
     let listed = volumes.iter().filter(|it| it.created < earliest);
     let mut older: BTreeSet<&VolumeId> = backed_up.map(|it| &it.volume.id).collect();
