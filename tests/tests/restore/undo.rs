@@ -198,7 +198,8 @@ async fn rollback_to_single_member_can_be_undone() {
         .collect();
     assert_eq!(live, ["a/a"]);
     assert!(
-        is_accepted(&result) && has_warning(&result, "MembersChanged", &["If you keep b, c"]),
+        is_accepted(&result)
+            && has_warning(&result, "MembersChanged", &["kops delete instancegroup"]),
         "{result:#}"
     );
     finish_restore(&restore, &result["undo"]).await;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use etcd_backup_contract::advice::{Step, join};
+use etcd_backup_contract::humanize::members;
 use etcd_backup_contract::text;
 
 use super::discovery::{claiming_volumes, listed_members, live_member_volumes};
@@ -92,12 +93,12 @@ pub(crate) fn revert_members_step<'v>(
     switched: impl IntoIterator<Item = (&'v Volume, &'v Volume)>,
 ) -> Option<Step> {
     // Either volume may be retired, depending on how far the undo has got.
-    let members = |volume: &Volume| {
+    let listed = |volume: &Volume| {
         listed_members(&volume.tags, etcd_cluster)
             .or_else(|| listed_members(&decode_saved_tags(&volume.tags)?, etcd_cluster))
     };
     switched.into_iter().find_map(|(restored, old)| {
-        let (restored, old) = (members(restored)?, members(old)?);
+        let (restored, old) = (listed(restored)?, listed(old)?);
         (restored != old).then(|| update_members_step(etcd_cluster, &old, &[restored].into()))
     })
 }
@@ -109,28 +110,36 @@ pub(crate) fn update_members_step(
     previous: &BTreeSet<BTreeSet<Member>>,
 ) -> Step {
     let EtcdClusterId { cluster, name } = etcd_cluster;
-    let expected = join(restored);
-    let mut step = Step::new(text![
-        "Before kops runs again, the cluster spec must list these members of `{name}`: \
-         {expected} (`etcdClusters`, `etcdMembers`): ",
-        commands::kops("edit", cluster, &[]),
-    ]);
+    let (expected, edit) = (join(restored), commands::kops("edit", cluster, &[]));
     let unknown: BTreeSet<&Member> = previous
         .iter()
         .flat_map(|it| it.difference(restored))
         .collect();
-    if unknown.is_empty() {
-        return step;
-    }
-    if previous.iter().any(|list| list.len() > restored.len()) {
-        step.what.push(text![
-            ". Backups fail until you confirm that there are fewer members, so then ",
+    let (unknown, has_unknown) = (members(&unknown), !unknown.is_empty());
+    let if_kept = "kops creates blank volumes, and etcd-manager adds them as new members";
+    // kops requires a member of every etcd cluster in each control-plane instance group
+    // (`ValidateControlPlaneInstanceGroup` in `pkg/apis/kops/validation/instancegroup.go`).
+    if has_unknown && previous.iter().any(|list| list.len() > restored.len()) {
+        return Step::new(text![
+            "`{name}` no longer has {unknown}. If another etcd cluster still does, roll that back \
+             too, or leave the cluster spec as it is: {if_kept}. Otherwise, before kops runs again, \
+             delete their instance groups with `kops delete instancegroup`, and only then leave \
+             just {expected} in each etcd cluster's `etcdMembers`: ",
+            edit,
+            ". Backups then fail until you ",
             accept_members(cluster)
         ]);
     }
-    step.with_details(format!(
-        "If you keep {} in the spec, kops creates blank volumes for them, and etcd-manager adds \
-         them as new members",
-        join(unknown)
-    ))
+    let step = Step::new(text![
+        "Before kops runs again, the cluster spec must list these members of `{name}`: \
+         {expected} (`etcdClusters`, `etcdMembers`): ",
+        edit,
+    ]);
+    if has_unknown {
+        return step.with_details(format!("If you keep {unknown} in the spec, {if_kept}"));
+    }
+    step.with_details(
+        "If you have deleted their instance groups, first create them again with `kops create \
+         instancegroup`. Their nodes start only once you have applied the spec",
+    )
 }

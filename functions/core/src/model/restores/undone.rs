@@ -87,11 +87,14 @@ pub(crate) fn steps_after_start(
          that no longer apply. ",
         validate_and_roll(cluster, commands::replace_workers(cluster))
     ]);
-    let mut steps = vec![Step::new(check_etcd(etcdctl, started))];
-    steps.extend(revert_members);
-    steps.push(revert_imports);
-    steps.push(resume_kops_step(cluster, &BTreeSet::new()));
-    steps.push(replace_workers);
+    let check = Step::new(check_etcd(etcdctl, started));
+    let resume_kops = resume_kops_step(cluster, &BTreeSet::new());
+    if revert_members.is_empty() {
+        return vec![check, revert_imports, resume_kops, replace_workers];
+    }
+    // etcd may have no quorum until kops has given the returning members their nodes.
+    let mut steps = revert_members;
+    steps.extend([revert_imports, resume_kops, check, replace_workers]);
     steps
 }
 

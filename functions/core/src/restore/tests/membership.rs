@@ -196,12 +196,16 @@ fn membership_change_adds_cluster_spec_steps() {
         cluster_volumes(&MEMBERS),
         unverified_snapshots(SLOT, &["a"]),
     );
-    assert!(
-        grown.contains("must list these members of `main`: a (")
-            && grown.contains("If you keep b, c")
-            && grown.contains(r#""accept_members": true"#),
-        "{grown}"
-    );
+    // kops refuses a spec that has no member for a control-plane instance group, in any etcd cluster
+    // (`ValidateControlPlaneInstanceGroup` in `pkg/apis/kops/validation/instancegroup.go`).
+    let order = [
+        "roll that back too",
+        "kops delete instancegroup",
+        "kops edit",
+        r#""accept_members": true"#,
+    ];
+    let positions = order.map(|it| grown.find(it).unwrap_or_else(|| panic!("{it}: {grown}")));
+    assert!(positions.is_sorted(), "{grown}");
     assert!(
         !grown.contains("First give") && grown.contains("manually: vol-a, vol-b, vol-c"),
         "{grown}"
@@ -239,7 +243,7 @@ fn membership_change_adds_cluster_spec_steps() {
     };
     let renamed = advice(vec![in_same_zone], unverified_snapshots(SLOT, &["a"]));
     assert!(
-        renamed.contains("If you keep x") && !renamed.contains("First give"),
+        renamed.contains("If you keep member x") && !renamed.contains("First give"),
         "{renamed}"
     );
 
@@ -251,7 +255,10 @@ fn membership_change_adds_cluster_spec_steps() {
         ]
         .concat(),
     );
-    assert!(all_lost.contains("If you keep b, c"), "{all_lost}");
+    assert!(
+        all_lost.contains("no longer has members b, c"),
+        "{all_lost}"
+    );
 }
 
 #[test]
