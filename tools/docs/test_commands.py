@@ -22,7 +22,7 @@ from samtranslator.yaml_helper import yaml_parse
 from documents import DOCUMENTS, FILES, REPOSITORY, blocks, matching, quoted, read
 
 # Options of the AWS CLI for every command, and its commands that make more than one call.
-GLOBAL = {"--cli-binary-format", "--cli-read-timeout", "--output", "--query", "--region"}
+GLOBAL = {"--cli-binary-format", "--cli-read-timeout", "--no-paginate", "--output", "--query", "--region"}
 OWN = {
     "cloudformation deploy": {"--capabilities", "--parameter-overrides", "--s3-bucket", "--stack-name", "--tags", "--template-file"},
     "configure export-credentials": {"--format", "--profile"},

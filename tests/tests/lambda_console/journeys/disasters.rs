@@ -21,6 +21,8 @@ use crate::lambda_console::single_node::events_with;
 const MANUAL: &str = include_str!("../../../../docs/restore.md");
 const DELETION: &str = "Restore a deleted cluster";
 const UPGRADE: &str = "Roll back a failed etcd upgrade";
+/// Part of the key that records that step 4 has succeeded.
+const MARKER: &str = "/backups/copied-back-";
 const COMMAND: &str = "backups/etcd/main/control/2026-11-01T00:00:00Z-000000/_command.json";
 
 /// Returns a section's code blocks in this language.
@@ -77,6 +79,7 @@ async fn files(journey: &Journey<'_>) -> BTreeMap<String, Vec<u8>> {
     for key in bucket.keys().await {
         files.insert(key.clone(), bucket.get(&key).await.unwrap());
     }
+    files.retain(|key, _| !key.contains(MARKER));
     files
 }
 
@@ -177,6 +180,10 @@ async fn deleted_and_recreated_cluster_gets_its_store_and_its_data_back() {
     // An operator who starts again must still find the original deletion first.
     assert!(run(&journey, &find).await.starts_with(&deleted_at));
     assert_eq!(files(&journey).await, expected);
+    put(&journey, "instancegroup/master-a", "size 0").await;
+    let after_step_5 = files(&journey).await;
+    run(&journey, &copy_back_commands(&deleted_at).1).await;
+    assert_eq!(files(&journey).await, after_step_5);
     journey.plane.kops_update().await;
     let zone = &journey.plane.kops.get("main", "a").zone;
     let stopped = json!({"zones": [zone], "min": 0, "max": 0, "desired": 0});
@@ -224,10 +231,11 @@ async fn slow_large_store_gets_what_a_restore_needs_first() {
     let deleted_at = run(&journey, &copy_back_commands("").0).await;
     let first_steps = copy_back_commands(&deleted_at).1;
 
-    let output = run(&journey, &format!("{first_steps}{version}")).await;
+    let output = run(&journey, &first_steps).await;
 
     assert_eq!(output.matches("/etcd-cluster-created ").count(), BOTH.len());
-    assert!(output.ends_with("1.35.1"), "{output}");
+    // With an intact store, this is the first command.
+    assert_eq!(run(&journey, version).await, "1.35.1");
     let bucket = &journey.plane.state;
     let back = bucket.keys().await;
     let mut missing = all.clone();
@@ -262,7 +270,9 @@ async fn slow_large_store_gets_what_a_restore_needs_first() {
     account.clear_calls().await;
     for _ in 0..2 {
         run(&journey, &format!("{definitions}\n{others}")).await;
-        assert_eq!(bucket.keys().await, all);
+        let mut keys = bucket.keys().await;
+        keys.retain(|key| !key.contains(MARKER));
+        assert_eq!(keys, all);
     }
     assert_eq!(account.writes().await.len(), 4);
 }
