@@ -271,3 +271,21 @@ async fn empty_point_is_not_called_the_last_before_a_second_wipe() {
     assert!(rows.next().unwrap().contains(time), "{page}");
     assert_eq!(rows.next(), None, "{page}");
 }
+
+#[tokio::test]
+async fn joint_plan_beside_a_running_new_main_leads_to_the_plan_for_lost_events() {
+    let account = LocalAws::account();
+    let mut site = SingleNode::create(&account, &BOTH).await;
+    for etcd in BOTH {
+        site.add_verified_points(etcd, OLD, &[32]).await;
+        site.add_verified_points(etcd, NEW, &[31, 1]).await;
+    }
+    site.cluster.destroy_volume("events", "a").await;
+
+    let joint = json!({"cluster": CLUSTER, "etcd_cluster": "main,events"});
+    let [new, _] = answers(&site.follow(joint).await);
+    site.follow(new).await;
+
+    assert_eq!(site.restored_point("events").await, Some(hours_ago(1)));
+    assert_eq!(site.restored_point("main").await, None);
+}

@@ -34,7 +34,8 @@ impl JointAdvice<'_> {
             }
             let is_kept = |other: usize| {
                 let (_, advice) = self.0[other];
-                advice.is_wanted && objection(advice).is_none()
+                // A part's own plan asks its question.
+                advice.is_wanted && objection(advice).is_none_or(|it| it.is_question())
             };
             return Some(text.and(self.plan_only(is_kept)));
         }
