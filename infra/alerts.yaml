@@ -345,9 +345,9 @@ Resources:
       AlarmDescription: !Sub >-
         etcd members have their volumes but are not working. Do not restore yet: the volumes may have newer data than
         any backup. Dashboard: ${Dashboard} The dashboard shows the cause and the fix. If so many volumes are detached
-        that etcd has lost quorum, check that the control-plane nodes are running. Otherwise, verification found a full
-        volume, a full database (NOSPACE), a member that has diverged or cannot start, missing voters, or that etcd has
-        stopped writing.
+        that etcd has lost quorum, check that the control-plane nodes are running. ParkedClusters lists the clusters that
+        you stop on purpose. Otherwise, verification found a full volume, a full database (NOSPACE), a member that has
+        diverged or cannot start, missing voters, or that etcd has stopped writing.
       Namespace: EtcdVolumeBackup
       MetricName: MembersNotWorking
       Statistic: Maximum

@@ -98,7 +98,10 @@ async fn excluded_cluster_is_not_backed_up_pruned_verified_or_monitored() {
         "{output:?}"
     );
 
-    backup.invoke(json!({"cluster": NIGHTLY})).await.unwrap();
+    let of_all = backup.invoke(json!({"dry_run": true})).await.unwrap();
+    assert!(summary(&of_all).contains(NIGHTLY), "{of_all:#}");
+    let by_name = backup.invoke(json!({"cluster": NIGHTLY})).await.unwrap();
+    assert!(by_name["left_out"].is_null(), "{by_name:#}");
     assert_eq!(snapshot_ids(&account, NIGHTLY).await.len(), 3);
 
     nightly.destroy_volume("main", "a").await;
@@ -125,6 +128,7 @@ async fn excluded_cluster_is_restored_by_name() {
     assert!(restore.metric("NotReady", &[]).is_empty());
     let listed = plan.invoke(json!({"cluster": NIGHTLY})).await.unwrap();
     let planned = plan.invoke(listed["plan"].clone()).await.unwrap();
+    assert!(summary(&planned).contains("ExcludeClusters"), "{planned:#}");
     restore.invoke(planned["apply"].clone()).await.unwrap();
 
     let volumes = account.volumes().await;
@@ -254,6 +258,28 @@ async fn unhealthy_clusters_are_counted_and_named_with_stopped_ones_last() {
     let newest = logs.iter().rfind(|line| line.contains("WARN")).unwrap();
     assert!(newest.contains(CLUSTER) && newest.contains(DEV), "{newest}");
     assert!(!newest.contains("healthy.example.com"), "{newest}");
+}
+
+#[tokio::test]
+async fn steps_of_a_restored_cluster_come_before_its_healthy_neighbor() {
+    let account = LocalAws::account();
+    backed_up_cluster(&account, DEV).await;
+    create_cluster(&account, CLUSTER).await;
+    let plan = start(&account, "plan", &[]).await;
+    let restore = start(&account, "restore", &[]).await;
+    let rollback = json!({"cluster": CLUSTER, "etcd_cluster": "main", "replace": true});
+    let planned = plan.invoke(rollback).await.unwrap();
+    let restored = restore.invoke(planned["apply"].clone()).await.unwrap();
+    let volume = restored["undo"]["volumes"]["a"].as_str().unwrap();
+    account.attach_backdated(&[volume], 90).await;
+
+    let listed = plan.invoke(json!({})).await.unwrap();
+    let status = TestShell::new(&account).run("status").await;
+
+    assert!(listed["plan"].is_null(), "{listed:#}");
+    assert!(summary(&listed).contains(CLUSTER), "{listed:#}");
+    let next_command = format!("etcd-backup status --cluster {CLUSTER} --verbose");
+    assert!(status.text().contains(&next_command), "{status:?}");
 }
 
 #[tokio::test]

@@ -159,6 +159,13 @@ fn descriptions_link_dashboard_early_and_omit_json() {
 }
 
 #[test]
+fn alarm_for_stopped_nodes_names_the_parameter_that_parks_them() {
+    let stack = stack_with_copy(json!({}));
+    let description = &stack.properties("MembersNotWorking")["AlarmDescription"];
+    assert!(description.as_str().unwrap().contains("ParkedClusters"));
+}
+
+#[test]
 fn alarms_use_full_docs_urls_when_configured() {
     let longest = format!("https://{}/", "x".repeat(200));
     for docs in ["", &longest] {

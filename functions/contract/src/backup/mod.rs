@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::advice::as_error;
 use crate::advice::Text;
 use crate::advice::join;
+use crate::left_out::LeftOutCluster;
 use crate::point::PointState;
 use crate::warning::Warning;
 
@@ -75,6 +76,9 @@ pub struct BackupResult {
     /// The recovery points and the reasons why they are kept. Only in a dry run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kept_points: Option<Vec<KeptPoint>>,
+    /// The clusters that have etcd volumes, but that a run for all clusters leaves out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub left_out: Vec<LeftOutCluster>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }

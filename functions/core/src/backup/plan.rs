@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use etcd_backup_contract::advice::Text;
+use etcd_backup_contract::left_out::LeftOutCluster;
 use etcd_backup_contract::warning::Warning;
 use jiff::Timestamp;
 
@@ -38,6 +39,8 @@ pub struct BackupPlan {
     pub untrusted: usize,
     /// The clusters that have untrusted snapshots.
     pub untrusted_clusters: BTreeSet<Cluster>,
+    /// The clusters that have etcd volumes, but that the run leaves out.
+    pub left_out: Vec<LeftOutCluster>,
     /// Warnings for the operator.
     pub warnings: Vec<Warning>,
 }

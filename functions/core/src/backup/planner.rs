@@ -95,8 +95,14 @@ pub fn plan(
         let message = format!("{cause} pauses all pruning: nothing was pruned");
         warnings.push(Warning::new(WarningType::PruningPaused, message));
     }
+    let mut left_out = left_out_clusters(&listing.volumes, &request.scope);
+    // A request that names an excluded cluster does back it up.
+    left_out.retain(|it| {
+        etcd_clusters
+            .iter()
+            .all(|own| own.etcd_cluster.cluster.as_str() != it.cluster)
+    });
     if etcd_clusters.is_empty() && not_found.is_empty() && !settings.is_standby {
-        let left_out = left_out_clusters(&listing.volumes, &request.scope);
         warnings.push(warnings::nothing_to_back_up(&left_out));
     }
     BackupPlan {
@@ -107,6 +113,7 @@ pub fn plan(
         pending,
         untrusted,
         untrusted_clusters,
+        left_out,
         warnings,
     }
 }

@@ -58,6 +58,7 @@ pub fn report(
         pruned_later: None,
         kept: 0,
         kept_points: None,
+        left_out: plan.left_out.clone(),
         warnings: plan.warnings.clone(),
     };
     if plan.dry_run {

@@ -1,7 +1,7 @@
 //! Warning messages for backup plans.
 
 use etcd_backup_contract::advice::Text;
-use etcd_backup_contract::left_out::{self, LeftOutCluster};
+use etcd_backup_contract::left_out::LeftOutCluster;
 use etcd_backup_contract::status::FindingKind;
 use etcd_backup_contract::warning::{Warning, WarningType};
 use etcd_backup_contract::{printable, text};
@@ -109,9 +109,8 @@ pub(super) fn not_found(
 }
 
 pub(super) fn nothing_to_back_up(left_out: &[LeftOutCluster]) -> Warning {
-    if let Some(names) = left_out::sentence(left_out) {
-        let message = format!("every cluster is left out. {}", names.trim_end_matches('.'));
-        return Warning::new(WarningType::NotFound, message);
+    if !left_out.is_empty() {
+        return Warning::new(WarningType::NotFound, "every cluster is left out");
     }
     let message = format!(
         "no volume has both a `{}` tag and a `{}<name>` tag: there is nothing to back up",

@@ -7,6 +7,7 @@ use etcd_backup_contract::{links, text};
 use jiff::Timestamp;
 
 use crate::model::ec2::ids::Zone;
+use crate::model::ec2::volume::Volume;
 use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::members::MembershipHealth;
 use crate::model::restores::closing_steps::recently_restored;
@@ -19,7 +20,7 @@ use crate::model::store::before_start::prepare_store_step;
 /// The steps that come before etcd runs on the volumes that it has just been given.
 pub(super) struct Restart {
     pub steps: Vec<Step>,
-    /// Whether the nodes' groups are known to be at 0.
+    /// Whether groups are known to be at 0, and too few nodes run for a quorum.
     pub is_stopped: bool,
     /// Whether these steps are all that the members on the nodes need.
     pub is_sufficient: bool,
@@ -65,7 +66,7 @@ impl Restart {
         }
         Self {
             steps: store.into_iter().chain([start]).collect(),
-            is_stopped: !stopped.is_empty(),
+            is_stopped: !stopped.is_empty() && !own.has_quorum_on(Volume::is_attached),
             is_sufficient: on_nodes.iter().all(|health| health.only_lacks_nodes()),
         }
     }

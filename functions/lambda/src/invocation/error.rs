@@ -173,6 +173,7 @@ mod tests {
             pruned_later: None,
             kept: 87,
             kept_points: None,
+            left_out: Vec::new(),
             warnings: Vec::new(),
         })
     }

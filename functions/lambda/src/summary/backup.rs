@@ -9,8 +9,10 @@ use super::with_urgent_warnings;
 
 pub(crate) fn summarize(response: &Response) -> Summary {
     match response {
-        Response::Backup(result) if result.outcome == Outcome::Planned => summarize_dry_run(result),
-        Response::Backup(result) => summarize_backup(result),
+        Response::Backup(result) if result.outcome == Outcome::Planned => {
+            summarize_dry_run(result).with_left_out(&result.left_out)
+        }
+        Response::Backup(result) => summarize_backup(result).with_left_out(&result.left_out),
         Response::Migration(result) => summarize_migration(result),
         Response::Deletion(result) => Summary::new(result.describe()),
         Response::Data(result) => {

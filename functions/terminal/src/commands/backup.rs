@@ -215,6 +215,7 @@ fn render_backup(
     if session.options.verbose {
         render_kept_points(&mut screen, result, now);
     }
+    super::status::add_left_out(&mut screen, &result.left_out);
     screen.warn(&result.warnings);
     if !is_idle {
         suggest_next_command(&mut screen, result, real_run, session);

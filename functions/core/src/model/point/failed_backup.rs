@@ -31,6 +31,7 @@ impl BackupFailedDetail {
             pruned_later: None,
             kept: 0,
             kept_points: None,
+            left_out: Vec::new(),
             warnings,
         };
         Self { result, failure }

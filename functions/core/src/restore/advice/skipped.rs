@@ -81,7 +81,12 @@ pub(super) fn describe(
         .slot
         .is_some_and(|slot| Some(slot) <= catalog.earlier_cluster)
     {
-        sentences.push("That point is of an earlier cluster with this name".into());
+        sentences.push("The data to restore is of an earlier cluster with this name".into());
+    }
+    let cluster = &selection.sources.etcd_cluster.cluster;
+    if let Some(parameter) = situation.settings.clusters.left_out_by(cluster) {
+        let reason = parameter.reason();
+        sentences.push(text!["This cluster gets no scheduled backups ({reason})"]);
     }
     sentences.extend(describe_wanted(situation, selection, time));
     if situation.request.apply.is_none() && selection.slot.is_some() {
