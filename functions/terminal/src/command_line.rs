@@ -194,6 +194,11 @@ impl CommandLine {
     }
 
     pub(super) fn with_fields(mut self, fields: &Fields) -> Self {
+        // Two fields can share a flag.
+        let replaced: Vec<String> = fields.0.keys().map(|name| flag_name(name)).collect();
+        self.flags
+            .0
+            .retain(|name, _| !replaced.contains(&flag_name(name)));
         self.flags.0.extend(fields.0.clone());
         self
     }

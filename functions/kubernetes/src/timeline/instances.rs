@@ -1,6 +1,7 @@
 //! Lists the objects that had the same name, one after the other.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::ops::RangeInclusive;
 
 use super::Timeline;
 use super::assessment::Relevance;
@@ -17,8 +18,8 @@ pub(crate) struct ObjectInstance {
     /// The start revision of the deletion's root cause. For an instance that outlasts the timeline,
     /// this is the revision after its end.
     pub(crate) deleted: i64,
-    /// The start revision of the incident that contains the deletion.
-    pub(crate) incident: i64,
+    /// The revisions of the incident that contains the deletion.
+    pub(crate) incident: RangeInclusive<i64>,
     /// The last revision at which the instance can have been written.
     pub(crate) last_revision: i64,
     pub(crate) content_hash: u64,
@@ -33,10 +34,10 @@ impl Timeline {
     /// that outlasts the timeline. Omits churn.
     pub(crate) fn instances(&self, keys: &HashSet<HashId>) -> HashMap<HashId, Vec<ObjectInstance>> {
         let assessment = self.assess();
-        let incidents: BTreeSet<i64> = self
+        let incident_ends: BTreeMap<i64, i64> = self
             .incidents_in(&assessment, IncidentScope::Deletions, &(0..=i64::MAX))
             .iter()
-            .map(|incident| *incident.revisions.start())
+            .map(|incident| (*incident.revisions.start(), *incident.revisions.end()))
             .collect();
         let writes = self.writes_by_key(keys);
         let mut instances = HashMap::<HashId, Vec<ObjectInstance>>::new();
@@ -58,11 +59,12 @@ impl Timeline {
             let writes = writes.get(&deletion.key).map_or(&[][..], Vec::as_slice);
             let last_write = writes.iter().rfind(|write| write.revision < deleted);
             let written = last_write.map(|write| write.revision).max(previous_removal);
-            let incident = incidents.range(..=deleted).next_back();
+            let incident = incident_ends.range(..=deleted).next_back();
+            let (start, end) = incident.map_or((deleted, deleted), |(start, end)| (*start, *end));
             let instance = ObjectInstance {
                 written: written.unwrap_or_default(),
                 deleted,
-                incident: incident.copied().unwrap_or(deleted),
+                incident: start..=end.max(deleted),
                 last_revision,
                 content_hash: contents.hash,
                 volume: contents.volume.clone(),
@@ -100,7 +102,7 @@ impl Timeline {
         Some(ObjectInstance {
             written: last_write.revision,
             deleted: self.end + 1,
-            incident: self.end + 1,
+            incident: self.end + 1..=self.end + 1,
             last_revision: self.end,
             content_hash: last_write.content_hash?,
             volume: None,

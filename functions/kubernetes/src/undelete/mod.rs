@@ -54,4 +54,4 @@ pub use search::{
     ClusterComparison, HistoryBoundary, IncidentSearch, SearchStep, SelectedIncident,
     UndeleteTarget,
 };
-pub use version_choice::{OtherVersion, VersionChoice};
+pub use version_choice::{Namesake, OtherVersion, VersionChoice, VersionSource};

@@ -3,7 +3,7 @@
 //! rotated by recreating it, leave the same history, so only the operator can choose.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::ops::RangeInclusive;
 
 use etcd_backup_contract::objects::Moment;
@@ -30,21 +30,60 @@ pub struct VersionChoice {
 /// An alternative to a plan, which restores another version of one or more objects.
 #[derive(Debug, Clone)]
 pub struct OtherVersion {
-    /// The last point in time at which all of these versions were in use.
+    /// The objects that it has another version of.
+    pub objects: BTreeSet<ObjectIdentity>,
+    /// The last point in time at which all of these versions are known to have been in use.
     pub moment: Moment,
-    /// The first revision of a time range that restores them. `None` if the plan reverts no time
-    /// range, or a gap separates them from it.
-    pub since_revision: Option<i64>,
-    /// Whether that range starts after the deletion of another object that the plan restores.
-    pub skips_deletions: bool,
+    /// How to restore them.
+    pub source: VersionSource,
+    /// Whether it starts after the deletion of another object that the plan writes.
+    pub skips_objects: bool,
     /// The volumes of the claims among these versions.
     pub volumes: Vec<String>,
 }
 
+/// Where an alternative's versions are found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum VersionSource {
+    /// They were deleted before the plan's versions, in the incident with these revisions.
+    EarlierIncident(RangeInclusive<i64>),
+    /// The plan's time range restores them if it starts at this later revision.
+    LaterStart(i64),
+    /// They are later than the plan's versions, which come from no time range.
+    LaterMoment,
+    /// This recovery point has them, and the history with their deletion is gone.
+    Point(Timestamp),
+}
+
+impl OtherVersion {
+    /// Returns whether these versions were deleted before the plan's.
+    #[must_use]
+    pub fn is_earlier(&self) -> bool {
+        matches!(
+            self.source,
+            VersionSource::EarlierIncident(_) | VersionSource::Point(_)
+        )
+    }
+}
+
+/// An object in an earlier recovery point, with the name but not the UID of one that a plan writes.
+#[derive(Debug, Clone)]
+pub struct Namesake {
+    /// The plan's object.
+    id: ObjectId,
+    content_hash: u64,
+    volume: Option<String>,
+    point: Timestamp,
+    revision: i64,
+}
+
 /// Another version of one object.
 struct Candidate<'t> {
+    id: ObjectId,
     timeline: &'t Timeline,
     instance: ObjectInstance,
+    /// Whether it was deleted before the plan's version was.
+    is_earlier: bool,
     /// The first revision of the widest sensible time range that restores this version.
     since_revision: i64,
 }
@@ -52,11 +91,12 @@ struct Candidate<'t> {
 impl UndeletePlan {
     /// Returns the choice that this plan would otherwise make for the operator. `timelines` must be
     /// newest first, with no restore of etcd between them. Only deletions that start within
-    /// `revisions` count.
+    /// `revisions` count. `namesakes` must be newest first too.
     pub fn version_choice(
         &self,
         timelines: &[&Timeline],
         revisions: &RangeInclusive<i64>,
+        namesakes: &[Namesake],
     ) -> Result<Option<VersionChoice>, DataError> {
         let writes = self.writes_of_deleted_objects();
         let keys: HashSet<_> = writes.keys().map(|id| self.catalog[*id].key).collect();
@@ -65,9 +105,18 @@ impl UndeletePlan {
             by_timeline.push((*timeline, timeline.instances(&keys)));
         }
 
+        let mut namesakes_by_id = BTreeMap::<ObjectId, Vec<&Namesake>>::new();
+        for namesake in namesakes {
+            namesakes_by_id
+                .entry(namesake.id)
+                .or_default()
+                .push(namesake);
+        }
+
         let mut objects = BTreeSet::new();
         let mut planned = None;
         let mut candidates = Vec::new();
+        let mut by_point = BTreeMap::<Timestamp, Vec<&Namesake>>::new();
         for (id, write) in writes {
             let mut instances = Vec::new();
             for (index, (timeline, by_key)) in by_timeline.iter().enumerate() {
@@ -81,33 +130,87 @@ impl UndeletePlan {
                 }
             }
             let others = self.other_instances(id, &instances, revisions)?;
-            if !others.is_empty() {
+            // The history knows more about the versions that it has.
+            let mut seen: HashSet<u64> = instances.iter().map(|(_, it)| it.content_hash).collect();
+            let mut in_points = namesakes_by_id.remove(&id).unwrap_or_default();
+            in_points.retain(|namesake| seen.insert(namesake.content_hash));
+            if !others.is_empty() || !in_points.is_empty() {
                 objects.insert(write.identity.clone());
                 planned = planned.or(write.point_in_time);
-                candidates.extend(others);
+            }
+            candidates.extend(others);
+            for namesake in in_points {
+                by_point.entry(namesake.point).or_default().push(namesake);
             }
         }
-        if candidates.is_empty() {
+        if objects.is_empty() {
             return Ok(None);
         }
+        let mut others: Vec<OtherVersion> = by_point
+            .values()
+            .map(|it| self.version_in_point(it))
+            .collect();
+        others.extend(self.group(candidates, &objects));
         Ok(Some(VersionChoice {
-            others: self.group(candidates, &objects),
             objects,
             planned,
+            others,
         }))
     }
 
-    /// Returns when the oldest of the Secrets and claims to restore was created, among those
-    /// created since this time. Such an object may have replaced the one that the operator wants.
-    pub fn oldest_creation_since(&self, since: Timestamp) -> Result<Option<Timestamp>, DataError> {
-        let mut times = Vec::new();
+    /// Returns when each Secret and claim to restore was created, if that was since this time. Such
+    /// an object may have replaced the one that the operator wants.
+    pub fn creations_since(&self, since: Timestamp) -> Result<BTreeSet<Timestamp>, DataError> {
+        Ok(self.recent_objects(since)?.into_values().collect())
+    }
+
+    /// Returns the objects with other contents that had the names of those Secrets and claims in the
+    /// recovery point with this time. `earlier` is a plan from that point.
+    pub fn namesakes_in(
+        &self,
+        earlier: &Self,
+        point: Timestamp,
+        since: Timestamp,
+    ) -> Result<Vec<Namesake>, DataError> {
+        let recent = self.recent_objects(since)?.into_keys();
+        let by_key: HashMap<_, _> = recent.map(|id| (self.catalog[id].key, id)).collect();
+        let mut namesakes = Vec::new();
+        for other in earlier.catalog.loaded() {
+            let object = &earlier.catalog[other];
+            let Some(&id) = by_key.get(&object.key) else {
+                continue;
+            };
+            let contents = earlier.catalog.read_or_null(other)?;
+            let volume = contents["spec"]["volumeName"].as_str().map(str::to_owned);
+            let content_hash = hash_user_content(&object.identity.kind, contents);
+            if object.uid != self.catalog[id].uid && content_hash != self.content_hash(id)? {
+                namesakes.push(Namesake {
+                    id,
+                    content_hash,
+                    volume,
+                    point,
+                    revision: earlier.revision(),
+                });
+            }
+        }
+        Ok(namesakes)
+    }
+
+    fn recent_objects(&self, since: Timestamp) -> Result<BTreeMap<ObjectId, Timestamp>, DataError> {
+        let mut recent = BTreeMap::new();
         for id in self.writes_of_deleted_objects().into_keys() {
             if self.catalog[id].is_secret_or_claim() {
                 let created = self.catalog.metadata(id)?.creation_timestamp;
-                times.extend(created.and_then(|time| time.parse::<Timestamp>().ok()));
+                let created = created.and_then(|time| time.parse::<Timestamp>().ok());
+                recent.extend(created.filter(|time| *time >= since).map(|time| (id, time)));
             }
         }
-        Ok(times.into_iter().filter(|time| *time >= since).min())
+        Ok(recent)
+    }
+
+    fn content_hash(&self, id: ObjectId) -> Result<u64, DataError> {
+        let contents = self.catalog.read_or_null(id)?;
+        Ok(hash_user_content(&self.catalog[id].identity.kind, contents))
     }
 
     /// Returns the writes that bring back a deleted object. Omits Pods, Jobs and Helm's records,
@@ -140,8 +243,7 @@ impl UndeletePlan {
         let object = &self.catalog[id];
         let planned =
             instances.partition_point(|(_, instance)| instance.last_revision < object.revision());
-        let contents = self.catalog.read_or_null(id)?;
-        let mut seen = HashSet::from([hash_user_content(&object.identity.kind, contents)]);
+        let mut seen = HashSet::from([self.content_hash(id)?]);
         let mut others = Vec::new();
         for (index, (timeline, instance)) in instances.iter().enumerate().rev() {
             let is_earlier = index < planned;
@@ -153,12 +255,14 @@ impl UndeletePlan {
             // plan's range is shortened as little as possible.
             let mut since_revision = instance.written + 1;
             if is_earlier {
-                since_revision = since_revision.max(instance.incident);
+                since_revision = since_revision.max(*instance.incident.start());
             }
             if seen.insert(instance.content_hash) {
                 others.push(Candidate {
+                    id,
                     timeline,
                     instance: (*instance).clone(),
+                    is_earlier,
                     since_revision: since_revision.min(instance.deleted),
                 });
             }
@@ -207,15 +311,49 @@ impl UndeletePlan {
             !objects.contains(&write.identity)
                 && moment.is_some_and(|moment| moment.revision + 1 < since_revision)
         };
+        let last_of_incidents = instances().map(|it| *it.incident.end()).max();
+        let source = if group.iter().all(|candidate| candidate.is_earlier) {
+            let last = last_of_incidents.unwrap_or(since_revision);
+            VersionSource::EarlierIncident(since_revision..=last)
+        } else if has_planned_range {
+            VersionSource::LaterStart(since_revision)
+        } else {
+            VersionSource::LaterMoment
+        };
         OtherVersion {
+            objects: self.identities(group.iter().map(|candidate| candidate.id)),
             moment: timeline
                 .clock()
                 .moment(first_deletion.unwrap_or(since_revision) - 1),
-            since_revision: has_planned_range.then_some(since_revision),
-            skips_deletions: self.writes.values().any(is_skipped),
+            source,
+            skips_objects: self.writes.values().any(is_skipped),
             volumes: instances()
                 .filter_map(|instance| instance.volume.clone())
                 .collect(),
         }
+    }
+
+    /// `namesakes` are of one recovery point, and not empty.
+    fn version_in_point(&self, namesakes: &[&Namesake]) -> OtherVersion {
+        let Namesake {
+            point, revision, ..
+        } = *namesakes[0];
+        OtherVersion {
+            objects: self.identities(namesakes.iter().map(|namesake| namesake.id)),
+            skips_objects: false,
+            moment: Moment {
+                revision,
+                as_of: Some(point),
+            },
+            source: VersionSource::Point(point),
+            volumes: namesakes
+                .iter()
+                .filter_map(|it| it.volume.clone())
+                .collect(),
+        }
+    }
+
+    fn identities(&self, ids: impl Iterator<Item = ObjectId>) -> BTreeSet<ObjectIdentity> {
+        ids.map(|id| self.writes[&id].identity.clone()).collect()
     }
 }

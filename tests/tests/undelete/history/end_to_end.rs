@@ -16,7 +16,8 @@ const MEMBERS: [&str; 3] = ["a", "b", "c"];
 /// A command that makes the WAL start long after the earlier snapshot, as if etcd had purged its
 /// first segments. A segment's name contains its sequence number and first index (`walName` in
 /// etcd's `server/storage/wal/util.go`).
-const CREATE_WAL_GAP: &str = "mv member/wal/*.wal member/wal/0000000000000001-0000000000100000.wal";
+pub(super) const CREATE_WAL_GAP: &str =
+    "mv member/wal/*.wal member/wal/0000000000000001-0000000000100000.wal";
 
 pub(super) async fn three_member_cluster(account: &LocalAccount) -> KopsCluster<'_> {
     let new_cluster = KopsCluster::builder("k8s.example.com").etcd(["main"]);

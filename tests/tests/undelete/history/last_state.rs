@@ -114,12 +114,22 @@ async fn earlier_deletion_neither_hides_the_last_one_nor_is_forgotten() {
     let resumed = create_namespace("resumed").await;
     let left = create_namespace("left").await;
     let namespace = resumed.namespace_path();
-    let (rotated, intended, after_namespace, after_owner, ()) = tokio::join!(
+    let (rotated, intended, after_namespace, after_owner, ..) = tokio::join!(
         Box::pin(delete_again_after_rotation()),
         Box::pin(delete_new_object_after_intended_deletion()),
         Box::pin(repeat_after_unrelated_deletion(&resumed, &namespace)),
         Box::pin(repeat_after_unrelated_deletion(&left, "configmaps/owner")),
         Box::pin(versions::assert_regenerated_secret_is_asked_about()),
+        Box::pin(versions::assert_older_answer_restores_nothing_in_between(
+            "between-1",
+            ""
+        )),
+        Box::pin(versions::assert_older_answer_restores_nothing_in_between(
+            "between-2",
+            "--overwrite"
+        )),
+        Box::pin(versions::assert_oldest_answer_restores_every_original()),
+        Box::pin(versions::assert_hours_since_a_creation_are_not_needed()),
     );
     assert_eq!([rotated, intended], [["login last"], ["login last"]]);
     let half_restored = resumed.get(&namespace).await.to_string();

@@ -1,10 +1,11 @@
 //! `undelete` does not choose between versions that the operator could mean.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use scenarios::KopsCluster;
 
 use super::cli::suggestions;
 use super::config_maps::{config_map_with_mode, live_modes};
-use super::end_to_end::{back_up, three_member_cluster};
+use super::end_to_end::{CREATE_WAL_GAP, back_up, run_with_disks, three_member_cluster};
 use super::time_ranges::history_flags;
 use super::*;
 
@@ -63,6 +64,179 @@ pub(super) async fn assert_regenerated_secret_is_asked_about() {
     follow(&ns, original).await;
     assert_eq!(password(&ns).await, FIRST);
     assert_eq!(live_modes(&ns).await, ["page last"]);
+}
+
+/// Like the above, but other objects change in between and in the latest incident. This waits twice.
+pub(super) async fn assert_older_answer_restores_nothing_in_between(name: &str, flags: &str) {
+    let ns = create_namespace(name).await;
+    let kops = three_member_cluster(&ns.account).await;
+    ns.create(secret("login", "first")).await;
+    for name in ["obsolete", "updated", "page"] {
+        ns.create(config_map_with_mode(name, "old")).await;
+    }
+    back_up(&ns, &kops).await;
+    ns.delete("secrets/login").await;
+    ns.create(secret("login", "second")).await;
+    clock::wait_for_incident_gap(ns.cluster, Timestamp::now()).await;
+    ns.delete("configmaps/obsolete").await;
+    ns.patch("configmaps/updated", json!({"data": {"mode": "new"}}))
+        .await;
+    clock::wait_for_incident_gap(ns.cluster, Timestamp::now()).await;
+    ns.delete("configmaps/page").await;
+    ns.delete("secrets/login").await;
+
+    let asked = undelete(&ns, flags).await;
+
+    let [original, rest, ..] = suggestions(&asked)[..] else {
+        panic!("the first answer should have two commands: {asked:?}");
+    };
+    for command in [original, rest] {
+        follow(&ns, command).await;
+        assert_eq!(password(&ns).await, FIRST, "{asked:?}");
+    }
+    assert_eq!(live_modes(&ns).await, ["page old", "updated new"]);
+}
+
+/// Two Secrets are regenerated in separate incidents, and one has a namesake. This waits twice.
+pub(super) async fn assert_oldest_answer_restores_every_original() {
+    let (ns, other) = tokio::join!(create_namespace("originals"), create_namespace("namesake"));
+    let kops = three_member_cluster(&ns.account).await;
+    let secrets = [(&ns, "login"), (&ns, "token"), (&other, "login")];
+    for (ns, name) in secrets {
+        ns.create(secret(name, "first")).await;
+    }
+    back_up(&ns, &kops).await;
+    for name in ["login", "token"] {
+        ns.delete(&format!("secrets/{name}")).await;
+        ns.create(secret(name, "second")).await;
+        clock::wait_for_incident_gap(ns.cluster, Timestamp::now()).await;
+    }
+    for (ns, name) in secrets {
+        ns.delete(&format!("secrets/{name}")).await;
+    }
+
+    let asked = undelete(&ns, "-n namesake --overwrite").await;
+
+    // The first incident, the other original, the latest incident, and the namesake in it.
+    for command in &suggestions(&asked)[..4] {
+        follow(&ns, command).await;
+    }
+    for (ns, name) in secrets {
+        let restored = ns.get(&format!("secrets/{name}")).await;
+        assert_eq!(restored["data"]["password"], FIRST, "{name}: {asked:?}");
+    }
+}
+
+fn hours_ago(hours: i64) -> String {
+    format!(
+        "{:.0}",
+        Timestamp::now() - SignedDuration::from_hours(hours)
+    )
+}
+
+/// Writes the claim `data` straight to etcd, because the API server dates whatever it creates.
+fn put_old_claim(ns: &TestNamespace<'_>, age: i64, size: &str) {
+    let spec =
+        json!({"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}});
+    let mut claim = object("PersistentVolumeClaim", "data", json!({"spec": spec}));
+    claim["metadata"] = json!({
+        "name": "data", "namespace": ns.name, "uid": format!("uid-{age}"), "creationTimestamp": hours_ago(age),
+    });
+    let key = format!("/registry/persistentvolumeclaims/{}/data", ns.name);
+    ns.cluster.run(&format!("etcdctl put {key} '{claim}'"));
+}
+
+/// Restores a claim from yesterday while a point of the hours since cannot be read. This waits a minute.
+pub(super) async fn assert_hours_since_a_creation_are_not_needed() {
+    let ns = create_namespace("yesterday").await;
+    let kops = KopsCluster::builder("k8s.example.com").etcd(["main"]);
+    let kops = kops.single_node().create(&ns.account).await;
+    put_old_claim(&ns, 23, "1Gi");
+    let disk = ns.cluster.volume().await;
+    let mut snapshots = Vec::new();
+    for age in [1, 5, 10, 15, 22, 25] {
+        let point = hours_ago(age);
+        let snapshot = kops.past_point("main", &point).await.remove("a").unwrap();
+        ns.account.put_disk(&snapshot, &disk).await;
+        ns.sh(&format!("etcd-backup verify --recovery-point {point}"))
+            .await;
+        snapshots.push(snapshot);
+    }
+    clock::wait_for_incident_gap(ns.cluster, Timestamp::now()).await;
+    ns.delete("persistentvolumeclaims/data").await;
+    let unreadable = ns.account.fail_next("ListSnapshotBlocks");
+    let unreadable = unreadable.on_snapshot(&snapshots[1]).always();
+    unreadable.with_error("AccessDeniedException", 403).await;
+    ns.account.clear_calls().await;
+
+    let output = undelete(&ns, "").await;
+
+    assert_eq!(output.code, 0, "{output:?}");
+    assert!(ns.get("persistentvolumeclaims/data").await["spec"].is_object());
+    let calls = format!("{:?}", ns.account.calls("ListSnapshotBlocks").await);
+    let is_read: Vec<bool> = snapshots[2..].iter().map(|it| calls.contains(it)).collect();
+    assert_eq!(is_read, [false, false, true, true]);
+}
+
+#[tokio::test]
+#[ignore = "needs Kubernetes"]
+async fn version_whose_deletion_the_history_has_lost_is_offered() {
+    let ns = create_namespace("purged").await;
+    let old = create_namespace("purged-old").await;
+    let recent = create_namespace("purged-recent").await;
+    put_old_claim(&old, 50, "1Gi");
+    let kops = three_member_cluster(&ns.account).await;
+    ns.create(secret("login", "first")).await;
+    ns.create(config_map_with_mode("obsolete", "old")).await;
+    wait_for_compaction(ns.cluster).await;
+    back_up(&ns, &kops).await;
+    let before_gap = ns.account.snapshots().await;
+    ns.delete("secrets/login").await;
+    ns.create(secret("login", "second")).await;
+    ns.delete("configmaps/obsolete").await;
+    recent.create(secret("login", "second")).await;
+    old.delete("persistentvolumeclaims/data").await;
+    put_old_claim(&old, 30, "2Gi");
+    wait_for_compaction(ns.cluster).await;
+    wait_for_compaction(ns.cluster).await;
+    let purged = ns.cluster.modified_volume(CREATE_WAL_GAP).await;
+    run_with_disks(
+        &ns.account,
+        &kops,
+        [&purged; 3],
+        ns.sh("etcd-backup backup"),
+    )
+    .await;
+    ns.delete("secrets/login").await;
+
+    let asked = undelete(&ns, "").await;
+    let [original, regenerated] = answers(&ns, &asked).await;
+
+    follow(&ns, original).await;
+    assert_eq!(password(&ns).await, FIRST, "{asked:?}");
+    assert_eq!(live_modes(&ns).await, [""; 0], "{asked:?}");
+    ns.delete("secrets/login").await;
+    follow(&ns, regenerated).await;
+    assert_eq!(password(&ns).await, SECOND, "{asked:?}");
+
+    for snapshot in &before_gap {
+        let unreadable = ns.account.fail_next("ListSnapshotBlocks");
+        let unreadable = unreadable.on_snapshot(&snapshot.id).always();
+        unreadable.with_error("AccessDeniedException", 403).await;
+    }
+    recent.delete("secrets/login").await;
+    let line = "undelete -n purged-recent --encryption-config keys --yes";
+    let asked = ns.with_current_disks(ns.shell.run(line)).await;
+    assert_eq!(password(&recent).await, Value::Null, "{asked:?}");
+    follow(&ns, suggestions(&asked)[0]).await;
+    assert_eq!(password(&recent).await, SECOND);
+
+    // The gap does not matter to an object that is older than a day.
+    ns.account.clear_faults().await;
+    old.delete("persistentvolumeclaims/data").await;
+    follow(&ns, "etcd-backup undelete -n purged-old").await;
+    let claim = old.get("persistentvolumeclaims/data").await;
+    assert_eq!(claim["spec"]["resources"]["requests"]["storage"], "2Gi");
 }
 
 #[tokio::test]

@@ -242,6 +242,11 @@ impl ObjectCatalog {
         Ok(cache.get_or_init(|| served_resources(&definition)))
     }
 
+    /// Returns all loaded objects.
+    pub(crate) fn loaded(&self) -> impl Iterator<Item = ObjectId> + use<> {
+        (0..self.objects.len()).map(ObjectId)
+    }
+
     /// Finds a loaded object by its etcd key.
     pub(crate) fn find_by_key(&self, key: &[u8]) -> Option<ObjectId> {
         self.by_key.get(key).copied()

@@ -9,7 +9,7 @@ use super::simulation::{
 use super::{select_kind, select_test_namespace};
 use crate::ObjectFilter;
 use crate::timeline::{IncidentScope, RevisionBounds};
-use crate::undelete::{OtherVersion, VersionChoice};
+use crate::undelete::{OtherVersion, VersionChoice, VersionSource};
 
 fn choice(
     sim: &UndeleteSimulation,
@@ -17,7 +17,7 @@ fn choice(
     wanted: &ObjectFilter,
 ) -> Option<VersionChoice> {
     let plan = sim.plan(range, IncidentScope::Deletions, wanted);
-    let choice = plan.version_choice(&[&sim.timeline(wanted)], &(0..=i64::MAX));
+    let choice = plan.version_choice(&[&sim.timeline(wanted)], &(0..=i64::MAX), &[]);
     choice.unwrap()
 }
 
@@ -29,7 +29,11 @@ fn alternatives(sim: &mut UndeleteSimulation, wanted: &ObjectFilter) -> Vec<Othe
 }
 
 fn follow(sim: &mut UndeleteSimulation, answer: &OtherVersion) {
-    let range = revisions_since(answer.since_revision.unwrap());
+    let range = match &answer.source {
+        VersionSource::EarlierIncident(range) => revisions_between(*range.start(), *range.end()),
+        VersionSource::LaterStart(first) => revisions_since(*first),
+        other => panic!("{other:?}"),
+    };
     sim.revert_range(range, &select_test_namespace());
 }
 
@@ -73,7 +77,7 @@ fn each_later_version_has_an_answer_that_restores_it() {
         let others = choice(&sim, range, &select_test_namespace())
             .unwrap()
             .others;
-        assert!(others[index].skips_deletions);
+        assert!(others[index].skips_objects);
         follow(&mut sim, &others[index]);
         assert_eq!(sim.value("login"), Some(expected));
 

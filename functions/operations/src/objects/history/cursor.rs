@@ -146,11 +146,38 @@ impl HistoryCursor<'_> {
 
     /// Returns the time of the recovery point at the end of the next period, or `None` for files or
     /// if no periods remain.
-    pub(super) fn next_point_time(&self) -> Option<Timestamp> {
-        let HistoryOrigin::Points(points) = &self.origin else {
+    #[must_use]
+    pub fn next_point_time(&self) -> Option<Timestamp> {
+        self.points()?.next_point_time()
+    }
+
+    /// Returns the time of the last recovery point that started by this time.
+    #[must_use]
+    pub fn point_before(&self, time: Timestamp) -> Option<Timestamp> {
+        self.points()?.point_before(time)
+    }
+
+    /// Returns whether the next period begins at or before this time.
+    #[must_use]
+    pub fn next_period_begins_by(&self, time: Timestamp) -> bool {
+        self.points()
+            .is_none_or(|it| it.next_period_begins_by(time))
+    }
+
+    /// Moves to the recovery point that started at this time, and reads its objects. Returns `None` if
+    /// it cannot be read.
+    pub async fn read_point(&mut self, started: Timestamp) -> Option<IndexedObjects> {
+        let HistoryOrigin::Points(points) = &mut self.origin else {
             return None;
         };
-        points.next_point_time()
+        Box::pin(points.read_point(started, self.reader)).await
+    }
+
+    fn points(&self) -> Option<&PointCursor<'_>> {
+        match &self.origin {
+            HistoryOrigin::Points(points) => Some(points),
+            HistoryOrigin::Files { .. } => None,
+        }
     }
 
     /// Returns `false` if the next period ended more than a day ago. User-supplied files always
@@ -207,28 +234,19 @@ impl HistoryCursor<'_> {
 
     /// Skips the periods that start after this time. Stops at a restore, so that the caller can
     /// detect that earlier revision numbers were reused.
-    pub(super) async fn skip_to_time_or_restore(
-        &mut self,
-        time: Timestamp,
-    ) -> Result<(), ObjectsError> {
+    pub async fn skip_to_time_or_restore(&mut self, time: Timestamp) -> Result<(), ObjectsError> {
         self.skip_after_revision(0, Some(time)).await
     }
 
     /// Whether the volumes show a restore between any two points.
     pub(super) fn has_restore(&self) -> bool {
-        let HistoryOrigin::Points(points) = &self.origin else {
-            return false;
-        };
-        points.has_restore()
+        self.points().is_some_and(PointCursor::has_restore)
     }
 
     /// Returns the warning about an earlier recovery point that was skipped because it has since
     /// been pruned or its KMS key is denied.
     #[must_use]
     pub fn inaccessible_warning(&self) -> Option<Warning> {
-        let HistoryOrigin::Points(points) = &self.origin else {
-            return None;
-        };
-        points.inaccessible.clone()
+        self.points()?.inaccessible.clone()
     }
 }

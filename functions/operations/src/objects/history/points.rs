@@ -82,6 +82,33 @@ impl<'a> PointCursor<'a> {
         Some(self.usable.get(self.next)?.started)
     }
 
+    /// Returns the time of the last recovery point that started by this time.
+    pub(super) fn point_before(&self, time: Timestamp) -> Option<Timestamp> {
+        let mut times = self.usable.iter().map(|date| date.started);
+        times.find(|started| *started <= time)
+    }
+
+    /// Returns whether the next period begins at or before this time.
+    pub(super) fn next_period_begins_by(&self, time: Timestamp) -> bool {
+        let earlier = self.usable.get(self.next + 1);
+        earlier.is_none_or(|date| date.started <= time)
+    }
+
+    /// Reads the recovery point that started at this time. Returns `None` if it cannot be read.
+    pub(super) async fn read_point(
+        &mut self,
+        started: Timestamp,
+        reader: &ObjectReader<'_>,
+    ) -> Option<IndexedObjects> {
+        self.seek(
+            self.usable
+                .iter()
+                .position(|date| date.started == started)?,
+        );
+        let read = self.next_point(reader).await.ok()?;
+        read.filter(|_| self.next_point_time() == Some(started))
+    }
+
     /// Whether the volumes show a restore between any two points.
     pub(super) fn has_restore(&self) -> bool {
         let restores = |date: &PointDate| date.restore_count;

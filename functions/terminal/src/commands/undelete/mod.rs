@@ -107,7 +107,7 @@ impl CliCommand for UndeleteCommand {
                     return Err(cause);
                 };
                 let current = &mut session.related.current;
-                return Err(refuse_older_state(&older, &cause, current).into());
+                return Err(refuse_older_state(&older, &cause, &self, current).into());
             }
             Err(cause) => return Err(cause),
         };
@@ -119,7 +119,7 @@ impl CliCommand for UndeleteCommand {
                 return Err(ask(questions::about_time(&at), session));
             }
         }
-        let question = questions::about_proposal(&proposal, self.creates_point());
+        let question = questions::about_proposal(&proposal, &self, self.creates_point());
         refuse_if_ambiguous(&proposal, question.as_ref())?;
         if let Some(question) = question {
             return Err(ask(question, session));
@@ -352,5 +352,5 @@ struct UndeleteOutput {
 /// Refuses with a question. The answers' flags take the place of the command's own time.
 fn ask(question: Text, session: &mut CliSession) -> OperationError {
     session.related.current = undelete_command(&session.related.current);
-    Refusal::new(RefusalKind::NotConfirmed, question).into()
+    Refusal::new(RefusalKind::ChoiceRequired, question).into()
 }

@@ -7,6 +7,7 @@ use etcd_backup_operations::OperationError;
 use etcd_backup_operations::aws::time;
 use jiff::Timestamp;
 
+use super::flags::UndeleteCommand;
 use super::pinning::pinning_flags;
 use super::questions;
 use crate::command_line::CommandLine;
@@ -19,10 +20,11 @@ use crate::workflows::undelete::{PlannedRange, UndeleteProposal};
 pub(super) fn refuse_older_state(
     older: &UndeleteProposal,
     cause: &OperationError,
+    command: &UndeleteCommand,
     current: &mut CommandLine,
 ) -> Refusal {
     let mut offers = Vec::new();
-    if let Some(question) = questions::about_proposal(older, false) {
+    if let Some(question) = questions::about_proposal(older, command, false) {
         offers.push(text!["In the existing recovery points, ", question]);
     } else if older.plan.write_count() > 0 || older.plan.has_missing_objects() {
         offers = offer_state(older, current);
@@ -39,7 +41,7 @@ pub(super) fn refuse_older_state(
         ". ",
         Text::join(offers, ". ")
     ];
-    Refusal::new(RefusalKind::NotConfirmed, reason)
+    Refusal::new(RefusalKind::ChoiceRequired, reason)
 }
 
 fn offer_state(older: &UndeleteProposal, current: &CommandLine) -> Vec<Text> {

@@ -115,7 +115,7 @@ pub(super) fn refuse_unless_recent(proposal: &UndeleteProposal) -> Result<(), Re
         ". That may have been deleted on purpose. If it was not, ",
         Remedy::Again(remedy)
     ];
-    Err(Refusal::new(RefusalKind::NotConfirmed, reason))
+    Err(Refusal::new(RefusalKind::ChoiceRequired, reason))
 }
 
 /// Refuses if other objects changed after the latest deletion, because `--overwrite` could then
@@ -176,7 +176,7 @@ pub(super) fn refuse_if_ambiguous(
     }
     sentences.push(deletion);
     Err(Refusal::new(
-        RefusalKind::NotConfirmed,
+        RefusalKind::ChoiceRequired,
         Text::join(sentences, ". "),
     ))
 }

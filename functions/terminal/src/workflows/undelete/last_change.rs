@@ -39,7 +39,9 @@ pub(super) async fn plan_revert(
     let history = read_object_history(&mut histories, named, now).await?;
     let mut proposal = Box::pin(history.plan(runner, newest, histories.wanted())).await?;
     let timelines: Vec<_> = history.parts.iter().map(|part| &part.timeline).collect();
-    proposal.version_choice = proposal.plan.version_choice(&timelines, &(0..=i64::MAX))?;
+    proposal.version_choice = proposal
+        .plan
+        .version_choice(&timelines, &(0..=i64::MAX), &[])?;
     proposal.add_warnings(history.warnings);
     proposal.add_warnings(histories.inaccessible_warning());
     let mut versions = history.versions;

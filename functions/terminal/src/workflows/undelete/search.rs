@@ -1,6 +1,8 @@
 //! Drives an [`IncidentSearch`]: reads the history that it requests, and plans the revert that it
 //! selects.
 
+mod other_versions;
+
 use std::mem;
 
 use etcd_backup_contract::error::Refusal;
@@ -15,16 +17,11 @@ use etcd_backup_operations::objects::{
     DEFAULT_LOOKBACK, HistoryCursor, HistoryPeriod, HistorySegment, ObjectsError, PeriodStart,
     gap_warning,
 };
-use jiff::{SignedDuration, Timestamp};
-use tokio::time::{Instant, timeout_at};
+use jiff::Timestamp;
 
 use super::last_change;
-use super::proposal::{OLDER_HISTORY_TIMEOUT, PointInTimeReason, UndeleteProposal};
+use super::proposal::{PointInTimeReason, UndeleteProposal};
 use super::runner::UndeleteRunner;
-
-/// How long before an object's creation the history is always searched for a deleted object that
-/// it replaced. Controllers and deployment tools recreate an object well within this time.
-const RECREATION_WINDOW: SignedDuration = SignedDuration::from_hours(1);
 
 /// A contiguous part of the history, and what precedes it.
 struct LoadedPart {
@@ -45,6 +42,8 @@ struct SearchDriver<'s, 'a> {
     parts: Vec<LoadedPart>,
     /// Whether the history has been read back to the next recovery point to compare.
     has_read_up_to_point: bool,
+    /// Whether the search went on after a read of the history had failed.
+    has_failed_read: bool,
     /// Warnings about the loaded history, which may affect the selection.
     warnings: Vec<Warning>,
 }
@@ -84,6 +83,7 @@ pub(crate) async fn search(
         scope,
         parts: Vec::new(),
         has_read_up_to_point: false,
+        has_failed_read: false,
         warnings: Vec::new(),
     };
     let mut proposal = Box::pin(driver.propose(newest)).await?;
@@ -192,6 +192,7 @@ impl SearchDriver<'_, '_> {
                 ];
                 self.warnings
                     .push(Warning::new(WarningType::ObjectsIncomplete, reason));
+                self.has_failed_read = true;
                 search.mark_exhausted();
             }
             (Err(error), _) => return Err(error),
@@ -306,73 +307,6 @@ impl SearchDriver<'_, '_> {
         Ok(proposal.with_reason(PointInTimeReason::Incident {
             changed_later: changed_later.map(Into::into).collect(),
         }))
-    }
-
-    /// Reads older history, and looks for other versions of the objects that the proposal restores
-    /// from the part with this index.
-    async fn find_other_versions(
-        &mut self,
-        proposal: &mut UndeleteProposal,
-        index: usize,
-    ) -> Result<(), ObjectsError> {
-        let created = proposal
-            .plan
-            .oldest_creation_since(self.now - DEFAULT_LOOKBACK)?;
-        let needed_since = created.map(|created| created - RECREATION_WINDOW);
-        proposal.covers_last_day = self.read_rest_of_day(needed_since).await;
-        proposal.lacks_older_history = !proposal.covers_last_day && !self.reaches(needed_since);
-
-        let restores_after = |number: usize| {
-            let newer = self.parts.iter().take(number);
-            newer.filter(|part| part.may_follow_restore).count()
-        };
-        let mut timelines = Vec::new();
-        for (number, LoadedPart { part, .. }) in self.parts.iter().enumerate() {
-            if restores_after(number) == restores_after(index) {
-                timelines.push(&part.timeline);
-            }
-        }
-        proposal.version_choice = proposal.plan.version_choice(&timelines, &(0..=i64::MAX))?;
-        Ok(())
-    }
-
-    /// Reads the rest of the last 24 hours, and returns whether it finished. The history before
-    /// `needed_since` is read only within a time limit.
-    async fn read_rest_of_day(&mut self, needed_since: Option<Timestamp>) -> bool {
-        let mut deadline = None;
-        while let Some(last) = self.parts.last_mut() {
-            last.part.periods.clear();
-            // Deletions from before an etcd restore are not part of this cluster's history.
-            if last.may_follow_restore || !self.histories.has_recent_period(self.now) {
-                break;
-            }
-            if self.reaches(needed_since) {
-                deadline.get_or_insert(Instant::now() + OLDER_HISTORY_TIMEOUT);
-            }
-            // Apply the timeout only to the download, because canceling `add_interval` would lose
-            // the timeline that it is extending.
-            let download = Box::pin(self.histories.next());
-            let read = match deadline {
-                Some(deadline) => timeout_at(deadline, download).await,
-                None => Ok(download.await),
-            };
-            let is_added = match read {
-                Ok(Ok(Some(period))) => self.add_interval(period).await.is_ok(),
-                Ok(Ok(None)) => break,
-                Ok(Err(_)) | Err(_) => false,
-            };
-            if !is_added {
-                return false;
-            }
-        }
-        true
-    }
-
-    /// Whether the history has been read back to this time, if there is one.
-    fn reaches(&self, time: Option<Timestamp>) -> bool {
-        let oldest = self.parts.last();
-        let span = oldest.and_then(|oldest| oldest.part.timeline.clock().span());
-        time.is_none_or(|time| span.is_some_and(|span| *span.start() <= time))
     }
 
     fn is_before_restore(&self, part: usize) -> bool {

@@ -38,9 +38,10 @@ pub(crate) async fn plan_range_revert(
     proposal.is_before_restore = is_before_restore;
     // A revision settles which deletion of an object is meant: the first one from there on.
     if matches!(bounds.since, PointInTimeSelector::Time(..)) {
-        proposal.version_choice = proposal
-            .plan
-            .version_choice(&[&part.timeline], &requested)?;
+        proposal.version_choice =
+            proposal
+                .plan
+                .version_choice(&[&part.timeline], &requested, &[])?;
     }
     for unseen in part.timeline.unmatched() {
         if matches!(unseen, UnmatchedFilter::Manager(_)) {
