@@ -72,7 +72,7 @@ impl LocalAccount {
         Self::connect(&self.url, &self.id, region)
     }
 
-    fn connect(url: &str, id: &str, region: &'static str) -> Self {
+    pub(crate) fn connect(url: &str, id: &str, region: &'static str) -> Self {
         // Setup calls must not be retried, because a retry would consume a fault meant for the
         // function.
         let ec2 = config!(aws_sdk_ec2, id, url).retry_config(RetryConfig::disabled());

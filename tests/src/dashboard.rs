@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+pub use dashboard_buttons::Button;
 use regex_lite::Regex;
 use serde_json::{Value, json};
 
@@ -10,17 +11,6 @@ use crate::{LocalAccount, RunningFunction, TestFunction};
 /// The functions that the buttons of a default stack invoke.
 const FUNCTIONS: [&str; 4] = ["console", "plan", "restore", "verify"];
 
-/// A button that invokes a function.
-#[derive(Debug, Clone, PartialEq)]
-pub struct Button {
-    /// The text on the button.
-    pub label: String,
-    /// The function's name, without the stack's prefix.
-    pub function: String,
-    /// The event that the button sends.
-    pub event: Value,
-}
-
 /// The HTML that a function returns to a dashboard.
 #[derive(Debug, Clone)]
 pub struct View(pub String);
@@ -28,8 +18,7 @@ pub struct View(pub String);
 impl View {
     /// Returns the view's buttons, in order.
     pub fn buttons(&self) -> Vec<Button> {
-        let sections = self.0.split("<button ").skip(1);
-        sections.filter_map(parse_button).collect()
+        dashboard_buttons::buttons(&self.0)
     }
 
     /// Returns the first button with this label.
@@ -86,20 +75,6 @@ impl View {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         lines.collect::<Vec<_>>().join("\n")
     }
-}
-
-fn parse_button(section: &str) -> Option<Button> {
-    let (_, rest) = section.split_once('>')?;
-    let (label, rest) = rest.split_once("</button><cwdb-action ")?;
-    let (attributes, rest) = rest.split_once('>')?;
-    let (_, endpoint) = attributes.split_once("endpoint=\"")?;
-    let (_, function) = endpoint.split_once('"')?.0.rsplit_once('-')?;
-    let (event, _) = rest.split_once("</cwdb-action>")?;
-    Some(Button {
-        label: label.to_owned(),
-        function: function.to_owned(),
-        event: serde_json::from_str(event).expect("a button's event should be JSON"),
-    })
 }
 
 /// The dashboard of a default stack.

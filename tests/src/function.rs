@@ -22,7 +22,7 @@ use process::FunctionProcess;
 use runtime_api::RuntimeApi;
 use serde_json::{Value, json};
 
-use crate::{LocalAccount, clock, contract, wait};
+use crate::{LocalAccount, REGION, clock, contract, wait};
 
 /// The default timeout of an invocation.
 const DEFAULT_TIMEOUT: Duration = Duration::from_mins(1);
@@ -33,6 +33,8 @@ const GRACE_PERIOD: Duration = Duration::from_secs(10);
 /// separate processes.
 pub struct RunningFunction {
     name: String,
+    /// The URL and the ID of the function's account.
+    endpoint: Option<(String, String)>,
     session_token: String,
     api: RuntimeApi,
     process: FunctionProcess,
@@ -113,7 +115,7 @@ impl RunningFunction {
     ) -> Result<Value, InvocationError> {
         let event = &event.to_string();
         let label = format!("{} responds to {event}", self.name);
-        tokio::select! {
+        let result = tokio::select! {
             biased;
             outcome = wait::with_timeout(&label, self.api.deliver(id, timeout, event, client)) => {
                 *self.run_time.lock().unwrap_or_else(PoisonError::into_inner) = outcome.duration;
@@ -125,6 +127,23 @@ impl RunningFunction {
                 "{} did not respond within {timeout:?} plus {GRACE_PERIOD:?}; event: {event}; output:\n{}",
                 self.name, self.process.output(),
             ),
+        };
+        if let Ok(Value::String(page)) = &result {
+            self.check_buttons(page).await;
+        }
+        result
+    }
+
+    async fn check_buttons(&self, page: &str) {
+        let times = dashboard_buttons::check_labels(page);
+        let Some((url, id)) = self.endpoint.as_ref().filter(|_| !times.is_empty()) else {
+            return;
+        };
+        let snapshots = Box::pin(LocalAccount::connect(url, id, REGION).snapshots()).await;
+        for time in times {
+            let mut tags = snapshots.iter().flat_map(|snapshot| snapshot.tags.values());
+            let is_point = tags.any(|value| *value == time);
+            assert!(is_point, "a button names {time}, which is no point: {page}");
         }
     }
 

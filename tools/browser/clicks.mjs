@@ -7,6 +7,7 @@ const [url, folder] = process.argv.slice(2)
 const browser = await launch()
 const began = Date.now()
 const look = looker(folder)
+const PLAN = 'Plan a manual restore of main and events (k8s.example.com)'
 
 /** Presses a button by keyboard: tabs to it from the top of the page, then presses Enter. */
 async function type(page, label) {
@@ -23,9 +24,9 @@ async function type(page, label) {
 const masters = state => fetch(`${url}masters/${state}`, { method: 'POST' }).then(answer => assert.ok(answer.ok))
 
 async function restore(page, press, name) {
-  await shows(page, 'Quorum lost', 'they create blank volumes')
+  await shows(page, 'Quorum lost', 'Run kops only as')
   await look(page, `${name}-overview`)
-  await press(page, 'Plan a manual restore')
+  await press(page, PLAN)
   await settled(page)
   await shows(page, 'Ready: the etcd clusters main and events of', 'Pause everything that runs')
   await look(page, `${name}-plan`)
@@ -81,9 +82,9 @@ async function restoreWithReloads(page) {
     await reload(page)
   }
   assert.ok(!(await text(page)).includes('etcd-backup recover'), 'the default stack has no `recover`')
-  await visit('Plan a manual restore', 'plan', 'Ready: the etcd clusters main and events of')
+  await visit(PLAN, 'plan', 'Ready: the etcd clusters main and events of')
   await reload(page)
-  await visit('Plan a manual restore', 'plan-again', 'Ready: the etcd clusters main and events of')
+  await visit(PLAN, 'plan-again', 'Ready: the etcd clusters main and events of')
   await send('Apply this plan')
   await shows(page, 'Restore not finished')
   assert.doesNotMatch(await text(page), /\b[abc] lost/)

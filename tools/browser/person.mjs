@@ -36,7 +36,7 @@ export async function shows(page, ...words) {
 
 /** Presses a button with the mouse. */
 export async function click(page, label) {
-  await page.locator('#widget button', { hasText: new RegExp(`^${label}$`) }).first().click()
+  await page.locator('#widget button', { hasText: new RegExp(`^${label.replaceAll(/[.()]/g, '\\$&')}$`) }).first().click()
 }
 
 /** Checks the text of the confirmation dialog, and accepts it. */

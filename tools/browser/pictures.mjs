@@ -8,7 +8,7 @@ try {
   for (const theme of ['light', 'dark']) {
     const page = await open(browser, url, { theme, width: 960, height: 920 })
     await picture(page, `${folder}/all-${theme}.png`, 600)
-    await page.locator('#widget button', { hasText: /^Plan a manual restore$/ }).first().click()
+    await page.locator('#widget button', { hasText: /^Plan a manual restore / }).first().click()
     await settled(page)
     await picture(page, `${folder}/checklist-${theme}.png`, 1400)
   }

@@ -185,6 +185,12 @@ impl Need {
         self <= Self::CorrectStore
     }
 
+    /// Returns whether the action is urgent, or etcd may be running without its data.
+    #[must_use]
+    pub fn is_serious(self) -> bool {
+        self.is_urgent() || self == Self::Compare
+    }
+
     /// Returns whether any action is required.
     #[must_use]
     pub fn requires_action(self) -> bool {

@@ -166,7 +166,10 @@ impl TestFunction {
             .env("AWS_SESSION_TOKEN", &session_token);
         this.env.extend(clock::environment(&binary));
         let process = FunctionProcess::spawn(&binary, &this.env);
-        let name = this.name;
+        let (name, env) = (this.name, this.env);
+        let endpoint = env
+            .get("AWS_ENDPOINT_URL")
+            .zip(env.get("AWS_ACCESS_KEY_ID"));
         let started = tokio::select! {
             started = api.wait_for_init() => started,
             status = process.wait_for_exit() => Err(format!("the process exited immediately: {status}")),
@@ -180,6 +183,7 @@ impl TestFunction {
         let init_time = polled - process.started();
         RunningFunction {
             name,
+            endpoint: endpoint.map(|(url, id)| (url.clone(), id.clone())),
             session_token,
             api,
             process,

@@ -81,9 +81,14 @@ impl ViewContext {
         label: &str,
         confirm: Option<&str>,
     ) -> Markup {
+        let names_cluster = self.has_several_clusters && function != ViewFunction::Console;
+        let cluster = event[field!(restore.cluster).as_str()].as_str();
         html! {
             @if self.functions.is_some() {
-                button type="button" class=(style.class()) { (label) }
+                button type="button" class=(style.class()) {
+                    (label)
+                    @if let Some(cluster) = cluster.filter(|_| names_cluster) { " (" (cluster) ")" }
+                }
                 (self.action(function, event, confirm))
             }
         }

@@ -2,9 +2,8 @@
 //! other commands and events.
 
 use etcd_backup_contract::advice::{
-    CopyableCommand, Fields, Part, Remedy, Request, Span, Text, enabled_flag, join,
+    CopyableCommand, Fields, Part, Remedy, Request, Span, Text, enabled_flag,
 };
-use etcd_backup_contract::humanize::{etcd_clusters, format_utc};
 use etcd_backup_contract::restore::{Event, Mode};
 use etcd_backup_contract::{field, links, text};
 use maud::{Markup, html};
@@ -15,6 +14,7 @@ use super::action::{ButtonStyle, navigation_event, to_payload};
 use super::confirmation;
 use super::formatting::render_text_with;
 use super::functions::ViewFunction;
+use super::labels::{plan_label, verify_label};
 use super::recovery::offer::UNDO_LABEL;
 use super::view::ViewContext;
 
@@ -130,24 +130,20 @@ impl ViewContext {
         }
         let planned = Event::deserialize(&self.event).ok()?.with_name_list();
         let event = Event::deserialize(&extra.0).ok()?.or(planned);
-        let label = if self.adds_replace(&event) {
-            self.plan_label(&event)
-        } else {
-            format!("Plan with {}", join(extra.0.keys()))
-        };
-        let event = to_payload(&event);
-        Some(self.call_button(ViewFunction::Plan, &event, ButtonStyle::Link, &label))
+        Some(self.plan_button(&event, ButtonStyle::Link))
     }
 
     /// Renders a button for the request, or returns `None` if its function has no view for it.
     fn request_button(&self, request: &Request, mut style: ButtonStyle) -> Option<Markup> {
+        let link_label;
         let (function, label) = match request {
+            Request::Verify(event) if matches!(style, ButtonStyle::Link) => {
+                link_label = verify_label(event);
+                (ViewFunction::Verify, link_label.as_str())
+            }
             Request::Verify(_) => (ViewFunction::Verify, "Verify now"),
             Request::Restore(event) => match event.mode? {
-                Mode::Plan => {
-                    let (payload, label) = (to_payload(event), self.plan_label(event));
-                    return Some(self.call_button(ViewFunction::Plan, &payload, style, &label));
-                }
+                Mode::Plan => return Some(self.plan_button(event, style)),
                 Mode::Apply if event.parts().iter().any(|part| part.stage > Some(1)) => {
                     // The status leads to nothing else between two stages.
                     if self.functions.as_ref()?.called == ViewFunction::Console {
@@ -173,40 +169,10 @@ impl ViewContext {
         Some(self.button(function, &event, style, label, confirm.as_deref()))
     }
 
-    /// Labels a plan by what it adds, so that it differs from the button that led to it, and from the
-    /// other answer to a question.
-    fn plan_label(&self, event: &Event) -> String {
-        let parts = event.parts();
-        if self.shown_parts().len() > parts.len() {
-            return format!(
-                "Plan only {}",
-                etcd_clusters(parts.iter().map(Event::part_name))
-            );
-        }
-        let time = event.recovery_point.as_ref().or(event.at.as_ref());
-        let time = time.and_then(|time| time.parse().ok()).map(format_utc);
-        let label = match time {
-            Some(time) if event.replace == Some(true) => format!("Plan a rollback to {time}"),
-            Some(time) => format!("Plan a restore to {time}"),
-            None if self.adds_replace(event) => "Plan a restore".to_owned(),
-            None => "Plan a manual restore".to_owned(),
-        };
-        if self.adds_replace(event) {
-            return format!("{label} that discards the volumes' data");
-        }
-        label
-    }
-
-    /// Returns whether this view is a plan that keeps volumes which `event` would replace.
-    fn adds_replace(&self, event: &Event) -> bool {
-        let replaced = |parts: &[Event]| parts.iter().filter(|it| it.replace == Some(true)).count();
-        let called = self.functions.as_ref().map(|it| it.called);
-        called == Some(ViewFunction::Plan)
-            && replaced(&event.parts()) > replaced(&self.shown_parts())
-    }
-
-    fn shown_parts(&self) -> Vec<Event> {
-        let shown = Event::deserialize(&self.event);
-        shown.map(|it| it.parts()).unwrap_or_default()
+    /// Renders a button that plans a manual restore.
+    pub(super) fn plan_button(&self, event: &Event, style: ButtonStyle) -> Markup {
+        let shown = Event::deserialize(&self.event).map(|it| it.parts());
+        let label = plan_label(event, &shown.unwrap_or_default());
+        self.call_button(ViewFunction::Plan, &to_payload(event), style, &label)
     }
 }

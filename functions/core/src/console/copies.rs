@@ -5,21 +5,20 @@ use etcd_backup_contract::restore::{Event, Mode};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::action::{ButtonStyle, to_payload};
+use super::action::ButtonStyle;
 use super::formatting::format_age;
-use super::functions::ViewFunction;
 use super::view::ViewContext;
 use crate::model::ec2::slot::Slot;
 
 pub(super) fn render_row(viewer: &ViewContext, copies: &CopyStatus) -> Markup {
     let age = |time: Option<Timestamp>| format_age(time.map(Slot::at), viewer.now);
-    let plan = to_payload(&Event {
+    let plan = Event {
         mode: Some(Mode::Plan),
         cluster: Some(copies.cluster.clone()),
         etcd_cluster: Some(copies.etcd_cluster.clone()),
         source_region: Some(copies.source_region.clone()),
         ..Event::default()
-    });
+    };
     html! {
         li {
             div {
@@ -34,7 +33,7 @@ pub(super) fn render_row(viewer: &ViewContext, copies: &CopyStatus) -> Markup {
                 div { dt { "Last verified" } dd { (age(copies.verified)) } }
                 div { dt { "Recovery points" } dd { (copies.points) } }
             }
-            div class="actions" { (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Normal, "Plan a restore")) }
+            div class="actions" { (viewer.plan_button(&plan, ButtonStyle::Normal)) }
         }
     }
 }

@@ -69,7 +69,10 @@ pub fn render_etcd_cluster(
             // show it only if it can still be undone.
             @if recovery.can_be_undone || !details.health.need.is_urgent() { (recorded::render_finished(viewer, &details.health.etcd_cluster.cluster, recovery)) }
         }
-        @for restore in details.health.finished.iter().take(MAX_FINISHED_RESTORES) { (render_finished_restore(viewer, restore)) }
+        @for (index, restore) in details.health.finished.iter().take(MAX_FINISHED_RESTORES).enumerate() {
+            @let label = if index == 0 { "Undo".to_owned() } else { format!("Undo restore {}", sanitize(&restore.id)) };
+            (render_finished_restore(viewer, restore, &label))
+        }
         h3 { "Recovery points" }
         (render_timeline(viewer, details))
         (render_points(viewer, details))
@@ -106,7 +109,7 @@ fn render_interrupted_restore(
 }
 
 /// Renders a finished restore, which is shown as long as the old volumes exist.
-fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> Markup {
+fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore, label: &str) -> Markup {
     html! {
         // An interrupted undo is already shown in the next steps.
         @if !restore.is_undo_started {
@@ -116,7 +119,7 @@ fn render_finished_restore(viewer: &ViewContext, restore: &FinishedRestore) -> M
                      control-plane nodes, then undo it. While a restored volume is attached, Undo is \
                      refused, and shows the commands that stop the nodes." }
                 div class="actions" {
-                    (viewer.confirm_button(ViewFunction::Restore, &to_payload(&restore.undo), ButtonStyle::Normal, "Undo", &undo_prompt(&restore.undo)))
+                    (viewer.confirm_button(ViewFunction::Restore, &to_payload(&restore.undo), ButtonStyle::Normal, label, &undo_prompt(&restore.undo)))
                 }
             }
         }

@@ -19,6 +19,7 @@ mod copies;
 mod etcd_cluster;
 mod formatting;
 mod functions;
+mod labels;
 mod need;
 mod notes;
 mod overview;

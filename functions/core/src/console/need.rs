@@ -14,13 +14,10 @@ pub(crate) fn render_diagnosis(diagnosis: Diagnosis) -> Markup {
         Need::Rejoin | Need::Enlarge | Need::Compact | Need::Impaired | Need::Repair => {
             (Badge::Partial, "bad")
         }
-        Need::CorrectStore => (Badge::Untrusted, "bad"),
-        Need::Mend
-        | Need::Backup
-        | Need::Migrate
-        | Need::Compare
-        | Need::Correct
-        | Need::Recount => (Badge::Untrusted, "warn"),
+        Need::CorrectStore | Need::Compare => (Badge::Untrusted, "bad"),
+        Need::Mend | Need::Backup | Need::Migrate | Need::Correct | Need::Recount => {
+            (Badge::Untrusted, "warn")
+        }
         Need::Verify => (Badge::Unverified, "wait"),
         Need::Nothing => (Badge::Verified, "good"),
         Need::Deleted => (Badge::Ignored, "plain"),

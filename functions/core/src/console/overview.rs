@@ -1,5 +1,7 @@
 //! The view of all etcd clusters, the most urgent first.
 
+use std::collections::BTreeSet;
+
 use etcd_backup_contract::copy::{self, CopyStatus};
 use etcd_backup_contract::field;
 use etcd_backup_contract::status::FindingKind;
@@ -28,6 +30,15 @@ const SEARCH_THRESHOLD: usize = 8;
 /// Renders the overview of all etcd clusters.
 #[must_use]
 pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String {
+    let own = assessment.etcd_clusters.iter();
+    let own = own.map(|it| it.health.etcd_cluster.cluster.as_str());
+    let clusters: BTreeSet<&str> = own
+        .chain(assessment.copies.iter().map(|it| it.cluster.as_str()))
+        .collect();
+    let viewer = &ViewContext {
+        has_several_clusters: clusters.len() > 1,
+        ..viewer.clone()
+    };
     let query = viewer.query.to_lowercase();
     let is_match =
         |etcd_cluster: &EtcdClusterId| etcd_cluster.to_string().to_lowercase().contains(&query);
@@ -83,7 +94,7 @@ pub fn render_overview(viewer: &ViewContext, assessment: &Assessment) -> String 
 fn summary(matching: &[&EtcdClusterDetails], left_out: usize) -> String {
     let urgent = matching
         .iter()
-        .filter(|details| details.health.need.is_urgent())
+        .filter(|details| details.health.need.is_serious())
         .count();
     let others = matching
         .iter()

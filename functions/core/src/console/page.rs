@@ -27,6 +27,8 @@ pub(crate) fn render_page(
         rendered.matches(r#"class="btn primary""#).count() <= 1,
         "a page should have at most one prominent button: {rendered}"
     );
+    #[cfg(test)]
+    dashboard_buttons::check_labels(&rendered);
     if rendered.len() <= MAX_VIEW_BYTES {
         return rendered;
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use etcd_backup_contract::advice::Text;
 use etcd_backup_contract::advice::{Part, Remedy};
 use etcd_backup_contract::field;
-use etcd_backup_contract::recover::{self, Recover};
+use etcd_backup_contract::recover::Recover;
 use etcd_backup_contract::restore::Event;
 use etcd_backup_contract::restore::{ListedMember, ListedPoint, Mode};
 use etcd_backup_contract::verify::VerifyResult;
@@ -13,7 +13,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use serde_json::json;
 
-use super::action::{ButtonStyle, etcd_cluster_event, navigation_event, point_event, to_payload};
+use super::action::{ButtonStyle, etcd_cluster_event, navigation_event, point_event};
 use super::badge::Badge;
 use super::confirmation::VERIFY_PROMPT;
 use super::formatting::{
@@ -115,12 +115,13 @@ fn render_actions(
     let event = point_event(etcd_cluster, point);
     let mut plan = event.clone();
     plan[field!(restore.mode).as_str()] = json!(Mode::Plan);
-    let roll_back = to_payload(&recover::Event::from(Recover {
+    let plan_label = format!("Plan a manual restore of {}", etcd_cluster.name);
+    let roll_back = Recover {
         etcd_cluster: Some(etcd_cluster.name.to_string()),
-        at: Some(point.listed.recovery_point),
+        at: Some(point.listed.recovery_point.to_string()),
         replace: true,
         ..commands::recover(&etcd_cluster.cluster)
-    }));
+    };
     let is_restorable = matches!(
         Badge::for_point(point),
         Badge::Verified | Badge::TwoStage | Badge::Damaged | Badge::Unverified | Badge::Replaced
@@ -128,9 +129,9 @@ fn render_actions(
     html! {
         div class="actions" {
             (viewer.confirm_button(ViewFunction::Verify, &event, ButtonStyle::Normal, "Verify now", VERIFY_PROMPT))
-            (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Normal, "Plan a manual restore"))
+            (viewer.call_button(ViewFunction::Plan, &plan, ButtonStyle::Normal, &plan_label))
             @if is_restorable && viewer.can_recover() {
-                (viewer.call_button(ViewFunction::Recover, &roll_back, ButtonStyle::Normal, "Roll back to this point"))
+                (viewer.plan_recovery_button(&roll_back, ButtonStyle::Normal))
             }
             @if viewer.functions.is_some() { span class="soft" { "Nothing is restored until you confirm a plan." } }
         }

@@ -1,8 +1,8 @@
 //! The views of a restore: planned, unfinished, done or undone.
 
 use etcd_backup_contract::advice::{Part, Remedy, Span, Step, Text};
-use etcd_backup_contract::error::{Refusal, RefusalKind};
-use etcd_backup_contract::humanize::{etcd_clusters, etcd_clusters_at_start, format_list};
+use etcd_backup_contract::error::Refusal;
+use etcd_backup_contract::humanize::{etcd_clusters, etcd_clusters_at_start};
 use etcd_backup_contract::restore::PlanState;
 use etcd_backup_contract::restore::is_denied;
 use etcd_backup_contract::restore::{
@@ -207,37 +207,8 @@ fn render_refusals(viewer: &ViewContext, result: &RestoreResult) -> Markup {
     html! {
         h3 { "What blocks the restore" }
         ul class="notes" { @for refusal in Refusal::merge(&result.refusals) { li { (viewer.render_message(&refusal.message)) } } }
-        div class="actions" {
-            (viewer.retry_button("Plan again", steps_style(result)))
-            (replace_button(viewer, result))
-        }
+        div class="actions" { (viewer.retry_button("Plan again", steps_style(result))) }
     }
-}
-
-/// Lets the operator continue with this point although the suggestion is to restore other data.
-fn replace_button(viewer: &ViewContext, result: &RestoreResult) -> Markup {
-    let Ok(event) = serde_json::from_value::<Event>(viewer.event.clone()) else {
-        return html! {};
-    };
-    let mut refusals = result.refusals.iter();
-    let is_claimed = refusals.any(|refusal| refusal.kind == RefusalKind::MemberClaimed);
-    let mut parts = event.parts();
-    let mut replaced = Vec::new();
-    for (part, planned) in parts.iter_mut().zip(result.parts()) {
-        if part.replace != Some(true) {
-            part.replace = Some(true);
-            replaced.push(&planned.etcd_cluster);
-        }
-    }
-    if !is_claimed || replaced.is_empty() || !result.suggests_other_data() {
-        return html! {};
-    }
-    let mut label = "Plan to replace the existing volumes".to_owned();
-    if parts.len() > 1 {
-        label = format!("{label} of {}", format_list(replaced));
-    }
-    let event = to_payload(&Event::join(parts).unwrap_or_default());
-    viewer.call_button(ViewFunction::Plan, &event, ButtonStyle::Normal, &label)
 }
 
 /// Builds the buttons embedded in the checklist. A static HTML file has none.

@@ -90,6 +90,8 @@ pub struct ViewContext {
     pub(crate) typed_name: String,
     /// The event without CloudWatch's additions, so that it can be sent again.
     pub(crate) event: Value,
+    /// Whether the view has several kops clusters, so that a button's label must name its own.
+    pub(crate) has_several_clusters: bool,
     pub(crate) now: Timestamp,
 }
 
@@ -127,6 +129,7 @@ impl ViewContext {
             },
             query: form_value("find"),
             typed_name: form_value(TYPED_NAME_FIELD),
+            has_several_clusters: false,
             event: event.clone(),
             now,
         })
@@ -149,6 +152,7 @@ impl ViewContext {
             home: json!({}),
             query: String::new(),
             typed_name: String::new(),
+            has_several_clusters: false,
             event: json!({}),
             now,
         }

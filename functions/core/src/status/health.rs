@@ -11,7 +11,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::after_restore::{closing_steps, introduce_steps, lacks_members, partial_undo_step};
 use super::alarm::raises_quorum_alarm;
-use super::health_report::{HealthReport, MemberHealth};
+use super::health_report::{HealthReport, MemberHealth, Urgency};
 use super::missing_groups::{add_missing_groups, are_groups_gone};
 use super::need::Symptoms;
 use super::next_steps::{StageObstacles, next_steps};
@@ -19,7 +19,6 @@ use super::restart::Restart;
 use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
 use super::stopped::{is_only_stopped, rank_last};
-use super::urgency::Urgency;
 use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
@@ -199,7 +198,9 @@ impl<'a> HealthAssessor<'a> {
                 ClusterEvidence::collect(self.signals, snapshots, &state.etcd_cluster, now);
             let signals = self.listing.signals();
             let lacks_group = are_groups_gone(&healths, signals)
-                || healths.iter().any(|it| it.has_volume_without_group(signals));
+                || healths
+                    .iter()
+                    .any(|it| it.has_volume_without_group(signals));
             RestoreOffer::new(&evidence, lacks_group, now)
         };
         let obstacles =
@@ -346,7 +347,7 @@ impl<'a> HealthAssessor<'a> {
             has_closing_steps: false,
             finding: diagnosis.finding(),
             newest: state.newest_complete(),
-            verified: state.newest_verified(),
+            verified: newest_verified_before_wipe(state),
             explanation,
             members,
             lost: state.lost.clone(),
@@ -535,6 +536,14 @@ fn point_to_verify_first(state: &EtcdClusterState<'_>, need: Need) -> Option<Slo
         && state.health.quorum() == QuorumState::Down
         && state.health.faults().all(|fault| fault.symptom.is_some());
     (depends_on_verdicts && waits_for_verify).then_some(newest.slot)
+}
+
+/// A verified point of a new etcd that nobody has accepted is no backup of the wanted data.
+fn newest_verified_before_wipe(state: &EtcdClusterState<'_>) -> Option<Slot> {
+    match state.lineage().unaccepted_replacement() {
+        Some(replacement) => Some(replacement.before),
+        None => state.newest_verified(),
+    }
 }
 
 fn newest_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {

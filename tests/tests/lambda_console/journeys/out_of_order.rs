@@ -88,7 +88,7 @@ async fn point_is_planned_again_after_the_nodes_were_stopped() {
         .into_iter()
         .find(|it| it.label.ends_with(" UTC"));
     let point = dashboard.click(&main, &point.unwrap().label).await;
-    let plan = dashboard.click(&point, "Plan a manual restore").await;
+    let plan = dashboard.click(&point, "Plan a manual restore of main").await;
     journey.note("The operator has planned a restore from a point's page.");
     journey.stop_nodes().await;
 

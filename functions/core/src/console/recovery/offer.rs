@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use crate::console::action::{ButtonStyle, to_payload};
 use crate::console::functions::ViewFunction;
+use crate::console::labels::recovery_label;
 use crate::console::view::ViewContext;
 
 pub(crate) const UNDO_LABEL: &str = "Undo the recovery";
@@ -31,16 +32,14 @@ impl ViewContext {
     /// Renders a button that plans this `recover` command.
     pub(crate) fn plan_recovery_button(&self, flags: &Recover, style: ButtonStyle) -> Markup {
         let label = if flags.undo {
-            UNDO_LABEL
+            UNDO_LABEL.to_owned()
         } else if flags.replace_member.is_some() {
-            "Replace member"
-        } else if flags.replace || flags.at.is_some() {
-            "Roll back"
+            "Replace member".to_owned()
         } else {
-            "Recover"
+            recovery_label(flags)
         };
         let event = to_payload(&Event::from(flags.clone()));
-        self.call_button(ViewFunction::Recover, &event, style, label)
+        self.call_button(ViewFunction::Recover, &event, style, &label)
     }
 
     /// Renders a button that plans this view's request again with additional fields. Returns `None`

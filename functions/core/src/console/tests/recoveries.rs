@@ -135,7 +135,7 @@ fn lost_member_offers_replacement_and_lost_quorum_offers_recovery() {
         for view in both_views(&viewer("light", &json!({})), &account) {
             assert!(!view.contains(&recover_arn()), "{view}");
             assert_eq!(view.contains(setup_link), plan.is_some(), "{view}");
-            let manual = find_button(&view, "Plan a manual restore");
+            let manual = find_button(&view, "Plan a manual restore of main");
             assert_eq!(manual.is_some(), plan.is_some(), "{view}");
             assert!(!view.contains("--replace-member"), "{view}");
         }
@@ -274,6 +274,7 @@ fn suggested_commands_become_plan_buttons() {
     let earlier =
         json!({"cluster": CLUSTER, "etcd_cluster": "main,events", "at": "2026-11-23T01:00:00Z"});
     let flags: Recover = serde_json::from_value(earlier.clone()).expect("flags");
+    let label = "Recover main and events to 2026-11-23 01:00 UTC";
     let advice = text![
         flags,
         ". Or ",
@@ -282,14 +283,14 @@ fn suggested_commands_become_plan_buttons() {
     let mut refused = response(Outcome::Refused);
     refused.refusals = vec![Refusal::new(RefusalKind::AlreadyApplied, &advice)];
     let view = render_recovery(&with_typed_name("", &apply_event()), &refused);
-    assert_eq!(button_event(&view, "Roll back").as_ref(), Some(&earlier));
+    assert_eq!(button_event(&view, label).as_ref(), Some(&earlier));
     let once_more = json!({"cluster": CLUSTER, "replace": true, "again": true});
     assert_eq!(button_event(&view, "Plan anyway"), Some(once_more));
 
     let mut stopped = response(Outcome::Stopped);
     stopped.next_steps = [Step::new(advice)].into_iter().collect();
     let view = render_recovery(&with_typed_name("", &follow_event()), &stopped);
-    assert_eq!(button_event(&view, "Roll back"), Some(earlier));
+    assert_eq!(button_event(&view, label), Some(earlier));
     assert_eq!(button_event(&view, "Plan anyway"), None);
 }
 
@@ -307,7 +308,7 @@ fn restorable_point_offers_rollback_to_exact_time() {
     let mut main = backed_up_account().only_etcd_cluster();
     let slot = Slot::parse(time).expect("a slot");
     main.points[0].listed.recovery_point = slot.time();
-    let label = "Roll back to this point";
+    let label = "Roll back main to 2026-11-23 01:40:02 UTC, which discards the volumes' data";
     let view = render_point(
         &viewer_with_recover(),
         &main.health.etcd_cluster,

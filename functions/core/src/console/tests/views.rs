@@ -61,7 +61,8 @@ fn overview_links_lost_volumes_to_restore_plan() {
     assert_eq!(opened, json!({"cluster": CLUSTER, "etcd_cluster": "main"}));
 
     let view = render_etcd_cluster(&default_viewer(), Some(&account.only_etcd_cluster()), &[]);
-    let (endpoint, _, event) = find_button(&view, "Plan a manual restore").expect("a button");
+    let (endpoint, _, event) =
+        find_button(&view, "Plan a manual restore of main").expect("a button");
     assert!(
         endpoint.ends_with(":function:etcd-volume-backup-plan"),
         "{endpoint}"
@@ -98,7 +99,7 @@ fn single_lost_member_is_replaced_not_restored() {
     }
     assert!(find_button(&first, "All steps").is_some());
     for view in [&first, &all] {
-        assert_eq!(find_button(view, "Plan a manual restore"), None);
+        assert_eq!(find_button(view, "Plan a manual restore of main"), None);
     }
     let (_, view) = plan_and_render(&account);
     assert!(
@@ -124,8 +125,8 @@ fn apply_button_sends_plan_event_after_confirmation() {
 fn blocked_plan_offers_replace_instead_of_apply() {
     let (_, view) = plan_and_render(&account(0));
     assert!(find_button(&view, "Apply this plan").is_none());
-    let (endpoint, _, event) =
-        find_button(&view, "Plan a rollback to 2026-11-23 02:00 UTC").expect("a button");
+    let label = "Plan a rollback of main to 2026-11-23 02:00 UTC that discards the volumes' data";
+    let (endpoint, _, event) = find_button(&view, label).expect("a button");
     assert!(
         endpoint.ends_with("-plan") && event["replace"] == json!(true),
         "{endpoint} {event}"

@@ -195,6 +195,14 @@ impl DataReplacement {
         etcd_cluster.warning(WarningType::DataReplaced, message)
     }
 
+    /// Returns that warning for a plan, which offers the earlier data itself.
+    pub(crate) fn finding(&self, etcd_cluster: &EtcdClusterId) -> Warning {
+        if self.is_accepted {
+            return self.warning(etcd_cluster);
+        }
+        etcd_cluster.warning(WarningType::DataReplaced, self.explanation(etcd_cluster))
+    }
+
     /// Builds the detail of the `Etcd Data Replaced` event.
     #[must_use]
     pub fn notification(&self, etcd_cluster: &EtcdClusterId) -> DataReplaced {

@@ -220,8 +220,7 @@ fn urgent_standby(
     list: &ListRequest,
     now: Timestamp,
 ) -> Option<StandbyEtcdCluster> {
-    let is_urgent = |need: Need| need.is_urgent() || need == Need::Compare;
-    let urgent = statuses.first().filter(|status| is_urgent(status.need));
+    let urgent = statuses.first().filter(|status| status.need.is_serious());
     let mut standby = standby_etcd_clusters(&listing.snapshots, &listing.volumes, now).into_iter();
     standby.find(|standby| {
         let comes_first = standby.is_failing_over

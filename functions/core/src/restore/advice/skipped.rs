@@ -88,6 +88,10 @@ pub(super) fn describe(
         let reason = parameter.reason();
         sentences.push(text!["This cluster gets no scheduled backups ({reason})"]);
     }
+    // Whoever has copied a point's exact time has seen no question about it.
+    if wanted.chooses(time) && catalog.lineage.has_new_etcd_in(Slot::at(time)) {
+        sentences.push("The point to restore is of a new etcd that may be empty".into());
+    }
     sentences.extend(describe_wanted(situation, selection, time));
     if situation.request.apply.is_none() && selection.slot.is_some() {
         sentences.extend(describe_lost_restore(situation));
@@ -180,12 +184,11 @@ pub(super) fn warnings(
     let mut warnings = Divergences::find(points, volumes).warnings(&trusted);
     for point in points {
         if trusted.iter().any(|snapshot| snapshot.slot == point.slot) {
-            // Its remedy would be a second answer if the earlier data has been discarded.
             let (catalog, as_of) = (situation.catalog(), situation.wanted.as_of());
             let replaced = catalog.lineage.replacement(Some(point.slot));
             let replaced =
                 replaced.filter(|it| it.is_accepted || !catalog.is_discarded(it.before, as_of));
-            let replaced = replaced.map(|it| it.warning(&selection.sources.etcd_cluster));
+            let replaced = replaced.map(|it| it.finding(&selection.sources.etcd_cluster));
             warnings.extend(replaced.or_else(|| new_etcd_warning(situation, point.slot)));
         }
     }
@@ -224,7 +227,12 @@ fn skipped_etcd_warning(
     situation.diagnosis.as_ref()?;
     let (catalog, id) = (situation.catalog(), &selection.sources.etcd_cluster);
     let first_new = catalog.lineage.unaccepted_replacement()?.after;
-    if selection.data_time()? >= first_new.time() {
+    // A time within the new etcd is a question, which says the same.
+    let given = situation
+        .wanted
+        .limit
+        .filter(|_| situation.wanted.is_limit_given);
+    if selection.data_time()? >= first_new.time() || given >= Some(first_new.time()) {
         return None;
     }
     let steps = if situation.copies.is_some() {
