@@ -56,11 +56,11 @@ explained! {
         /// data](restore.md#which-data-is-recommended), or a repair would keep more.
         NotRecommended = "NotRecommended" =>
             "Follow `suggestion`. To restore this data anyway, name it in `recovery_point`",
-        /// The restore would lose data that can still be kept, so the plan
+        /// The request could mean other data, or would lose some that can still be kept, so the plan
         /// [asks](restore.md#questions).
         ChoiceRequired = "ChoiceRequired" =>
-            "Choose one of the answers in `suggestion`. [`export`](export.md#replaced-data) has \
-             them in its message",
+            "Choose one of the answers in `suggestion`. [`export`](export.md#replaced-data) and \
+             [`undelete`](undelete.md#questions) have them in their message",
         /// A snapshot's or volume's tags do not identify its cluster and member, or contradict the
         /// event.
         NotOurs = "NotOurs" =>

@@ -46,7 +46,11 @@ async fn total_loss_with_two_stages() {
     let overview = journey.show("open the dashboard", overview).await;
     let main = journey.click(&dashboard, &overview, "main").await;
     let plan = journey
-        .click(&dashboard, &main, "Plan a manual restore of main and events")
+        .click(
+            &dashboard,
+            &main,
+            "Plan a manual restore of main and events",
+        )
         .await;
     let plan = journey
         .click(&dashboard, &plan, "Check policies with a dry run")
@@ -131,7 +135,9 @@ async fn point_is_planned_while_members_are_lost() {
         for etcd in BOTH {
             journey.plane.destroy_volumes(etcd, &[lost]).await;
         }
-        let plan = dashboard.click(&point, "Plan a manual restore of main").await;
+        let plan = dashboard
+            .click(&point, "Plan a manual restore of main")
+            .await;
 
         let mut replacing = plan.buttons();
         replacing.retain(|it| it.event.to_string().contains(r#""replace":true"#));

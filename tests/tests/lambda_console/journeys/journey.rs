@@ -44,6 +44,12 @@ impl<'a> Journey<'a> {
         }
     }
 
+    /// Adds the `recover` function to the stack.
+    pub(super) async fn enable_recover(&mut self) {
+        let function = self.plane.recover_function().start().await;
+        self.functions.insert("recover", function);
+    }
+
     /// Records something that happens outside the functions.
     pub(super) fn note(&mut self, text: &str) {
         self.lines.extend([format!("# {text}"), String::new()]);

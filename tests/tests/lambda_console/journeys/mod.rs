@@ -9,5 +9,6 @@ mod left_out;
 mod masks;
 mod out_of_order;
 mod reload;
+mod replaced_data;
 mod second_looks;
 mod test_tab;

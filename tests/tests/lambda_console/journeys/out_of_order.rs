@@ -88,7 +88,9 @@ async fn point_is_planned_again_after_the_nodes_were_stopped() {
         .into_iter()
         .find(|it| it.label.ends_with(" UTC"));
     let point = dashboard.click(&main, &point.unwrap().label).await;
-    let plan = dashboard.click(&point, "Plan a manual restore of main").await;
+    let plan = dashboard
+        .click(&point, "Plan a manual restore of main")
+        .await;
     journey.note("The operator has planned a restore from a point's page.");
     journey.stop_nodes().await;
 
@@ -119,4 +121,49 @@ async fn plan_between_the_stages_names_the_unfinished_restore() {
         assert!(summary(&refused).contains(id), "{}", summary(&refused));
         assert!(!has_warning(&refused, "VolumesNotAccepted", &[]));
     }
+}
+
+#[tokio::test]
+async fn status_while_only_the_first_stage_runs() {
+    let account = LocalAws::account();
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
+    journey.stop_nodes().await;
+    // Only `main` takes two stages, so the stopped node leaves a volume of `events` detached.
+    let event = json!({"cluster": CLUSTER, "etcd_cluster": "main,events", "replace": true});
+    let planned = journey.send("plan", &event).await;
+    journey.send("restore", &planned["apply"]).await;
+    journey.start_nodes().await;
+    let waiting = planned["apply"]["stages"][1][0].as_str().unwrap();
+    let stopped = json!({"min": 0, "desired": 0, "hook_seconds": 0, "shutdown_seconds": 0});
+    journey
+        .plane
+        .change_groups(&format!("master-{waiting}"), stopped)
+        .await;
+
+    let status = journey.send("plan", &json!({})).await;
+
+    assert!(
+        status["etcd_clusters"]
+            .to_string()
+            .contains("aws autoscaling"),
+        "{status:#}"
+    );
+    assert_snapshot!(summary(&status));
+}
+
+#[tokio::test]
+async fn overview_with_one_survivor() {
+    let account = LocalAws::account();
+    let mut journey = three_nodes(&account).await;
+    journey.scheduled_backup().await;
+    for etcd in BOTH {
+        journey.plane.destroy_volumes(etcd, &["b", "c"]).await;
+    }
+
+    let dashboard = Dashboard::start(&account).await;
+    let overview = dashboard.invoke("console", &json!({})).await;
+    journey.show("open the dashboard", overview).await;
+
+    assert_snapshot!(journey.transcript());
 }
