@@ -65,7 +65,7 @@ check-build-tools:
 	@tools/check-tools build
 
 # Lists the documented targets of the given files.
-list = @awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "make %-16s %s\n", $$1, $$2 }' $(1)
+list = @awk -F ':.*\#\# ' '/^[a-z-]+:.*\#\# / { printf "make %-19s %s\n", $$1, $$2 }' $(1)
 
 help:
 	$(call list,Makefile)

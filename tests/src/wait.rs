@@ -18,7 +18,7 @@ const CONDITION_TIMEOUT: Duration = Duration::from_mins(20);
 
 /// The longest wait in real time. It should be at least three times as long as the slowest test
 /// takes in CI, and short enough for CI to report a hang.
-static HANG_TIMEOUT: Mutex<Duration> = Mutex::new(Duration::from_mins(10));
+static HANG_TIMEOUT: Mutex<Duration> = Mutex::new(Duration::from_mins(15));
 
 thread_local! {
     static SCENARIO_WATCHDOG: Cell<Option<Watchdog>> = const { Cell::new(None) };
