@@ -10,14 +10,21 @@ use crate::lambda_console::single_node::events_with;
 
 const BOTH: [&str; 2] = ["main", "events"];
 
-async fn wipe(plane: &ControlPlane<'_>, etcds: &[&str]) {
+fn old_etcd(member: &str) -> DiskFixture {
+    DiskFixture::from_set("3.5-close-0", member)
+}
+
+async fn overwrite(plane: &ControlPlane<'_>, etcds: &[&str], disk: fn(&str) -> DiskFixture) {
     for etcd in etcds {
         for member in ALL_MEMBERS {
             let volume = plane.kops.volume(etcd, member);
-            let new_etcd = DiskFixture::for_member(member);
-            plane.overwrite(volume, &new_etcd.blocks).await;
+            plane.overwrite(volume, &disk(member).blocks).await;
         }
     }
+}
+
+async fn wipe(plane: &ControlPlane<'_>, etcds: &[&str]) {
+    overwrite(plane, etcds, |member| DiskFixture::for_member(member)).await;
 }
 
 /// Takes a backup, and another after each wipe of the listed etcd clusters. Returns the points.
@@ -96,7 +103,6 @@ async fn planned_points(
 
 async fn cluster_with_old_etcds(account: &LocalAccount) -> ControlPlane<'_> {
     let cluster = KopsCluster::builder(CLUSTER).create(account).await;
-    let old_etcd = |member: &str| DiskFixture::from_set("3.5-close-0", member);
     cluster.start_with_disks(old_etcd).await
 }
 
@@ -155,4 +161,30 @@ async fn full_hour_is_no_answer_after_waiting_for_its_unverified_point() {
     let earlier = events_with(&asked["refusals"][0]["message"], "at").remove(1);
     let planned = planned_points(&account, &plane, earlier).await;
     assert_eq!(planned, [before_wipe.clone(), before_wipe]);
+}
+
+#[tokio::test]
+async fn full_hour_after_two_wipes_has_an_answer_for_each_etcd() {
+    let account = LocalAws::account();
+    let cluster = KopsCluster::builder(CLUSTER).create(&account).await;
+    let first_etcd = |member: &str| DiskFixture::from_set("3.5-skewed-1", member);
+    let plane = cluster.start_with_disks(first_etcd).await;
+    let mut points = wipe_in_turn(&plane, &[&BOTH]).await;
+    // This etcd has the ID of the first, and a lower revision.
+    overwrite(&plane, &BOTH, old_etcd).await;
+    points.extend(wipe_in_turn(&plane, &[]).await);
+    clock::skip(Duration::from_hours(1));
+    let recover = plane.recover_function().start().await;
+    let at = clock::now().strftime("%F %H:00").to_string();
+
+    let event = json!({"etcd_cluster": "main,events", "at": at, "replace": true});
+    let asked = recover.invoke(event).await.unwrap();
+
+    assert!(asked["apply"].is_null(), "{asked:#}");
+    let answers = events_with(&asked["refusals"][0]["message"], "at");
+    assert_eq!(answers.len(), points.len(), "{asked:#}");
+    for (answer, point) in answers.into_iter().zip(points.iter().rev()) {
+        let planned = planned_points(&account, &plane, answer).await;
+        assert_eq!(planned, [point.clone(), point.clone()]);
+    }
 }
