@@ -55,6 +55,11 @@ impl DataRequest {
         }
     }
 
+    /// Returns whether the limit comes from another etcd cluster's request.
+    pub(crate) fn is_limit_inherited(&self) -> bool {
+        self.limit.is_some() && !self.is_limit_given
+    }
+
     /// Returns whether the limit is this exact time, which chooses its point whatever that holds.
     pub(crate) fn chooses(&self, time: Timestamp) -> bool {
         self.limit == Some(time) && self.minute.is_none()

@@ -105,14 +105,7 @@ impl<'a> Advisor<'a> {
 
     pub(crate) fn offer(&self, best: &Recommendation<'_>) -> Offer {
         let entry = best.entry;
-        // If verification rules the point out, a newer last resort must still be within reach.
-        let limit = self.wanted.as_of();
-        let may_fall_back = best.verify.is_some() && self.has_last_resort(entry.time);
-        // A time that is inherited from another etcd cluster must not choose a new etcd in this one.
-        let is_limit_added = self.wanted.limit.is_some() && !self.wanted.is_limit_given;
-        // Nor may an added time open a question, as it would if this point proved to follow a wipe.
-        let may_follow_wipe = may_fall_back && limit.is_none() && self.has_point_before(entry.time);
-        if (best.is_searching && !is_limit_added) || may_follow_wipe {
+        if self.must_repeat_request(best) {
             let mut offer = Offer::new(self.etcd_cluster, self.request.original());
             if let Some(region) = self.copied_from {
                 offer.event.source_region = Some(region.to_string());
@@ -123,7 +116,10 @@ impl<'a> Advisor<'a> {
         let event = self.request.plan_point(&Slot::at(entry.time).to_string());
         let mut offer = Offer::new(self.etcd_cluster, event);
         offer.verify = best.verify;
-        if is_limit_added && (limit == Some(entry.time) || best.verify.is_some()) {
+        if self.needs_limit(best) {
+            let limit = self.wanted.as_of().unwrap_or(Slot::at(self.now).time());
+            offer.event.next_at = Some(format_limit(limit, self.wanted.minute));
+        } else if self.would_choose_for_operator(best) {
             offer.event.next_at = None;
         }
         // Verification decides which members are usable, unless the event must list them.
@@ -162,27 +158,45 @@ impl<'a> Advisor<'a> {
         if entry.point.is_none() {
             offer.allow_foreign();
         }
-        // A new etcd's point that a restore chose would look unwanted as of its own time.
-        let lineage = &self.catalog.lineage;
-        let is_replaced = |as_of| entry.continuity(&lineage.branch(as_of)) == Continuity::Replaced;
-        let was_chosen_later = is_replaced(Some(entry.time)) && !is_replaced(limit);
-        if may_fall_back || was_chosen_later {
-            let limit = limit.unwrap_or(Slot::at(self.now).time());
-            offer.event.next_at = Some(format_limit(limit, self.wanted.minute));
-        }
         offer
+    }
+
+    /// Returns whether the event after a verification must be the request, rather than name a point.
+    fn must_repeat_request(&self, best: &Recommendation<'_>) -> bool {
+        if self.wanted.is_limit_inherited() {
+            return false;
+        }
+        // A time that we add would open a question, if the point proved to follow a wipe.
+        let would_add_limit = self.wanted.as_of().is_none() && self.may_fall_back(best);
+        best.is_searching || (would_add_limit && self.has_point_before(best.entry.time))
+    }
+
+    /// Returns whether the event that names the point must also have a time limit.
+    fn needs_limit(&self, best: &Recommendation<'_>) -> bool {
+        // A new etcd's point that a restore chose would look unwanted as of its own time.
+        let (entry, lineage) = (best.entry, &self.catalog.lineage);
+        let is_replaced = |as_of| entry.continuity(&lineage.branch(as_of)) == Continuity::Replaced;
+        let was_chosen_later = is_replaced(Some(entry.time)) && !is_replaced(self.wanted.as_of());
+        was_chosen_later || self.may_fall_back(best)
+    }
+
+    /// Returns whether another etcd cluster's time, once in this one's event, could choose a new etcd.
+    fn would_choose_for_operator(&self, best: &Recommendation<'_>) -> bool {
+        let is_exact = self.wanted.as_of() == Some(best.entry.time);
+        self.wanted.is_limit_inherited() && (is_exact || best.verify.is_some())
+    }
+
+    /// Returns whether verification could rule the point out, in favor of a newer last resort.
+    fn may_fall_back(&self, best: &Recommendation<'_>) -> bool {
+        let mut newer = self.catalog.newer_than(best.entry.time);
+        best.verify.is_some()
+            && newer.any(|it| it.is_within(self.wanted.as_of()) && is_last_resort(it))
     }
 
     fn has_point_before(&self, time: Timestamp) -> bool {
         let is_earlier = |entry: &DataEntry| entry.time < time && entry.point.is_some();
         let earlier = self.catalog.recommend_among(is_earlier, self.wanted);
         earlier.is_some_and(|it| !is_last_resort(it.entry))
-    }
-
-    /// Returns whether the request allows data after `time` as a last resort.
-    fn has_last_resort(&self, time: Timestamp) -> bool {
-        let mut newer = self.catalog.newer_than(time);
-        newer.any(|it| it.is_within(self.wanted.as_of()) && is_last_resort(it))
     }
 
     /// Sets the zones that the plan would not find by itself, and lists the snapshots of data that
