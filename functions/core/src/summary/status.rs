@@ -121,7 +121,7 @@ fn with_restore_advice(
         ..
     } = state;
     let mut statuses = list.etcd_clusters.iter();
-    if statuses.any(|other| other.cluster != *cluster && other.need == Need::Restore) {
+    if statuses.any(|other| other.cluster != *cluster && other.need.is_serious()) {
         summary = summary.with_sentence(&format!("Begin with {cluster}."));
     }
     let pending = list.recovery_points.iter().find(|point| {

@@ -254,43 +254,30 @@ fn add_next_step(screen: &mut Screen, result: &ListResult, session: &CliSession)
     let Some(point) = newest else {
         return;
     };
+    // These name no time, because the newest point may be of a new etcd, and its time would choose it.
+    let cluster = Some(point.cluster.clone());
+    let etcd_cluster = Some(point.etcd_cluster.clone());
     // A user who can only invoke the Lambda functions cannot run `recover` locally.
     if session.options.invoke {
-        suggest_plan(
-            screen,
-            &point.cluster,
-            &point.etcd_cluster,
-            point.recovery_point,
-        );
+        let plan = Event {
+            mode: Some(Mode::Plan),
+            cluster,
+            etcd_cluster,
+            ..Event::default()
+        };
+        screen.fallback_command(PREVIEW_RESTORE, CommandLine::from_request(plan));
         return;
     }
     let roll_back = Recover {
-        cluster: Some(point.cluster.clone()),
-        etcd_cluster: Some(point.etcd_cluster.clone()),
-        at: Some(point.recovery_point.to_string()),
+        cluster,
+        etcd_cluster,
         replace: true,
         ..Recover::default()
     };
     screen.fallback_command(
-        "To preview a rollback to the newest point (this changes nothing)",
+        "To preview a rollback (this changes nothing)",
         CommandLine::recover(&roll_back).switch(flag::DRY_RUN),
     );
-}
-
-/// Appends the command that plans a restore of this recovery point.
-pub(super) fn suggest_plan(
-    screen: &mut Screen,
-    cluster: &str,
-    etcd_cluster: &str,
-    point: Timestamp,
-) {
-    let plan = CommandLine::from_request(Event {
-        cluster: Some(cluster.to_owned()),
-        etcd_cluster: Some(etcd_cluster.to_owned()),
-        recovery_point: Some(point.to_string()),
-        ..Event::default()
-    });
-    screen.fallback_command(PREVIEW_RESTORE, plan);
 }
 
 fn point_notes(point: &ListedPoint) -> String {

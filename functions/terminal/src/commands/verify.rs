@@ -16,7 +16,7 @@ use etcd_backup_operations::aws::config::VerifyConfig;
 use etcd_backup_operations::aws::time;
 use etcd_backup_operations::verify::{VerifyService, with_plan_options};
 
-use super::list::{PREVIEW_RESTORE, suggest_plan};
+use super::list::PREVIEW_RESTORE;
 use crate::command::CliCommand;
 use crate::command_line::CommandLine;
 use crate::flags::{
@@ -173,7 +173,13 @@ fn render_result(point: &VerifyResult, plan: Option<&restore::Event>, names_poin
         let event = ResolvedRequest::from_verification(None, point).plan();
         screen.fallback_command(PREVIEW_RESTORE, CommandLine::from_request(event));
     } else if names_point {
-        suggest_plan(&mut screen, cluster, etcd_cluster, *recovery_point);
+        let event = restore::Event {
+            cluster: Some(cluster.clone()),
+            etcd_cluster: Some(etcd_cluster.clone()),
+            recovery_point: Some(recovery_point.to_string()),
+            ..restore::Event::default()
+        };
+        screen.fallback_command(PREVIEW_RESTORE, CommandLine::from_request(event));
     } else {
         screen.command("To check the status", CommandLine::status(Some(cluster)));
     }
