@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The model's modules in layer order. Each may import only those before it.
-const MODEL: [&str; 23] = [
+const MODEL: [&str; 24] = [
     "time_input",
     "event_input",
     "ec2",
@@ -26,6 +26,7 @@ const MODEL: [&str; 23] = [
     "lineage",
     "members",
     "restores",
+    "pruning",
     "inventory",
     "catalog",
     "snapshot_selection",

@@ -15,7 +15,7 @@ use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::inventory::prune::DeletionOutcome;
+use crate::model::pruning::DeletionOutcome;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, diagnose};
 

@@ -49,6 +49,6 @@ pub use unhealthy::UnhealthyClusters;
 
 pub use crate::model::inventory::new_snapshot::BackupTrigger;
 pub use crate::model::inventory::problem::MemberProblem;
-pub use crate::model::inventory::prune::{
+pub use crate::model::pruning::{
     DeletionOutcome, PointRetention, PrunePlan, PruneReason, SnapshotDeletion,
 };

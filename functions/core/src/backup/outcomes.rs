@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::plan::{EtcdClusterBackupPlan, MemberBackupPlan, SlotSnapshot, SnapshotAction};
 use crate::model::inventory::new_snapshot::PlannedSnapshot;
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::inventory::prune::DeletionOutcome;
+use crate::model::pruning::DeletionOutcome;
 use crate::model::snapshot::{ManagedSnapshot, Snapshot};
 
 /// The outcome for one member.

@@ -21,7 +21,7 @@ use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::copies::{CopyHistory, CopyInventory};
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::missing::is_recent;
-use crate::model::inventory::prune::SnapshotDeletion;
+use crate::model::pruning::SnapshotDeletion;
 use crate::model::kops::discovery::volume_etcd_cluster;
 use crate::model::members::HealthSignals;
 use crate::model::restores::in_progress::{InProgressRestore, restores_in_progress};

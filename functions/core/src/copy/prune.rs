@@ -9,7 +9,7 @@ use super::request::CopySettings;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::copies::CopyHistory;
-use crate::model::inventory::prune::{PrunePlan, PruneProtections, plan_prune};
+use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::lineage::Continuity;
 use crate::model::lineage::usable::DataNeed;
 use crate::model::point::recovery_point::PointState;

@@ -9,7 +9,7 @@ use super::planner::CopyPlan;
 use super::request::{CopyRequest, CopySettings};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::outcomes::zip_outcomes;
-use crate::model::inventory::prune::DeletionOutcome;
+use crate::model::pruning::DeletionOutcome;
 
 /// The maximum number of causes listed in the error message.
 const MAX_LISTED_CAUSES: usize = 3;

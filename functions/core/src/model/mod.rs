@@ -12,6 +12,7 @@ pub mod kops;
 pub mod lineage;
 pub mod members;
 pub mod point;
+pub mod pruning;
 pub mod raft;
 pub mod readiness;
 pub mod recovery;

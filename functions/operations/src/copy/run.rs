@@ -7,7 +7,7 @@ use etcd_backup_contract::error::FailureKind;
 use etcd_backup_contract::text;
 use etcd_backup_core::copy::{self, CopyObservation, CopyOutcome, CopyPlan, CopyRequest};
 use etcd_backup_core::model::inventory::listing::Ec2Listing;
-use etcd_backup_core::model::inventory::prune::DeletionOutcome;
+use etcd_backup_core::model::pruning::DeletionOutcome;
 use futures::future::join_all;
 use tokio::time::timeout_at;
 use tracing::{error, info, warn};

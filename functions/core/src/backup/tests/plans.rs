@@ -8,7 +8,7 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::MEMBERS;
 use crate::model::inventory::listing::Ec2Listing;
-use crate::model::inventory::prune::{PrunePlan, PruneProtections, plan_prune};
+use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;

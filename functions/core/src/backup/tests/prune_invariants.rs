@@ -10,7 +10,7 @@ use super::histories::{RunInput, run_inputs};
 use super::plans::{PruneResult, prune_with_protections, run_prune};
 use crate::model::ec2::ids::SnapshotId;
 use crate::model::ec2::slot::Slot;
-use crate::model::inventory::prune::PruneProtections;
+use crate::model::pruning::PruneProtections;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::{increasing_policy_pairs, policies};

@@ -7,7 +7,7 @@ use jiff::SignedDuration;
 use super::plans::prune_with_protections;
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::point;
-use crate::model::inventory::prune::PruneProtections;
+use crate::model::pruning::PruneProtections;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::Completed;
@@ -41,7 +41,7 @@ impl Schedule {
         let interval = SignedDuration::from_mins(self.interval_minutes);
         let slot = Slot::at(self.points[0].slot.time() + interval);
         let protections = PruneProtections {
-            is_stopped,
+            lacks_attached_quorum: is_stopped,
             ..PruneProtections::default()
         };
         let pruned = prune_with_protections(&protections, &self.points, slot, &self.settings);

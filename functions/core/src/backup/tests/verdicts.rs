@@ -7,7 +7,7 @@ use proptest::prelude::*;
 use super::super::BackupRunRequest;
 use super::histories::{RunInput, run_inputs, snapshot_ids, without_verdicts};
 use super::plans::{SLOT, deleted_ids, plan_with_settings, run_prune, three_volumes};
-use crate::model::inventory::prune::PrunePlan;
+use crate::model::pruning::PrunePlan;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;

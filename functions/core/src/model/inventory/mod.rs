@@ -20,7 +20,6 @@ pub(crate) mod discovery;
 pub(crate) mod member;
 pub mod missing;
 pub mod problem;
-mod restorable;
 mod shrinking;
 
 // The state of each etcd cluster.
@@ -29,13 +28,10 @@ pub(crate) mod exemption;
 pub(crate) mod slot_snapshots;
 pub(crate) mod state;
 
-// Recovery point listing and pruning.
-mod blank_volumes;
+// Recovery point listing.
 pub mod copies;
 pub(crate) mod left_out;
 pub mod list;
-pub mod prune;
-mod stopped;
 
 // The tags and description of a new snapshot.
 pub mod new_snapshot;

@@ -12,7 +12,6 @@ use super::discovery::DiscoveredEtcdCluster;
 use super::ignored::IgnoredSummary;
 use super::member::{MemberHistory, MemberState};
 use super::missing::ClusterRemains;
-use super::prune::{PrunePlan, PruneProtections, plan_prune};
 use super::shrinking::MembershipReduction;
 use super::slot_snapshots::SlotSnapshots;
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, SnapshotId, VolumeId};
@@ -29,6 +28,7 @@ use crate::model::point::divergence::Divergences;
 use crate::model::point::grouping::exclude_leftovers;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::KeepReason;
+use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::recovery::history;
 use crate::model::recovery::record::RecoveryRecord;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
@@ -456,7 +456,7 @@ impl<'a> EtcdClusterState<'a> {
             },
             locked: run.locked.iter().collect(),
             retired: retired.collect(),
-            is_stopped: run.is_scheduled && !self.health.has_quorum_on(Volume::is_attached),
+            lacks_attached_quorum: run.is_scheduled && !self.health.has_quorum_on(Volume::is_attached),
             ..PruneProtections::default()
         };
         let (policy, max_prune) = (&settings.policy, settings.max_prune);

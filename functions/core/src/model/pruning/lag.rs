@@ -1,4 +1,4 @@
-//! Lets pruning lag while a cluster is stopped.
+//! Lets pruning lag while too few volumes are attached for a quorum.
 //!
 //! The nodes of a rollback are stopped after its point was chosen, and before any volume records
 //! that choice. Until then, only the stopped nodes show that an expired point may be needed.
