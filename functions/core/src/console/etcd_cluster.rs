@@ -56,7 +56,7 @@ pub fn render_etcd_cluster(
     let actions = html! { (viewer.refresh_button(&view_event)) (check) (viewer.home_button()) };
     let mut warnings = other_warnings.to_vec();
     warnings.retain(|warning| {
-        let mut steps = details.health.steps.iter();
+        let mut steps = details.health.all_steps();
         !details.health.covers(warning)
             && !steps.any(|step| step.details.contains(warning.message.as_str()))
     });
@@ -87,7 +87,7 @@ pub fn render_etcd_cluster(
 fn render_state(viewer: &ViewContext, details: &EtcdClusterDetails) -> Markup {
     html! {
         (render_diagnosis(details.health.diagnosis()))
-        @if !details.health.steps.is_empty() { (steps::render_all(viewer, &details.health)) }
+        @if details.health.has_steps() { (steps::render_all(viewer, &details.health)) }
     }
 }
 

@@ -12,12 +12,10 @@ use crate::status::HealthReport;
 
 /// Returns whether the overview can advise on both etcd clusters at once.
 pub(super) fn share_first_step(left: &HealthReport, right: &HealthReport) -> bool {
-    let [first, other] = [left, right].map(|health| {
-        let (cautions, steps) = health.split_cautions();
-        (cautions, steps.first().map(|step| &step.what))
-    });
+    let [first, other] = [left, right].map(|health| health.steps.first().map(|step| &step.what));
     left.etcd_cluster.cluster == right.etcd_cluster.cluster
         && left.diagnosis() == right.diagnosis()
+        && left.cautions == right.cautions
         && first == other
 }
 
@@ -38,7 +36,7 @@ pub(super) fn render_first(
         .headline(health.etcd_cluster.cluster.as_str(), &names);
     let has_own_button = viewer.can_recover() && health.need == Need::Restore;
     let is_prominent = is_most_urgent && offers_restore(health) && !has_own_button;
-    let (cautions, steps) = health.split_cautions();
+    let (cautions, steps) = (&health.cautions, &health.steps);
     html! {
         (render_headline(viewer, health, &headline))
         @for caution in cautions { div { (viewer.render_advice(&caution.full_text())) } }
@@ -57,7 +55,7 @@ pub(super) fn button(
     health: &HealthReport,
     is_most_urgent: bool,
 ) -> Option<Markup> {
-    let step = health.split_cautions().1.first()?;
+    let step = health.steps.first()?;
     if viewer.can_recover()
         && is_single_action(step)
         && let Some(recovery) = single_suggested_recovery([&step.what])
@@ -67,7 +65,7 @@ pub(super) fn button(
             viewer.plan_recovery_button(recovery, ButtonStyle::primary_if(is_most_urgent)),
         );
     }
-    if health.steps.len() == 1 && step.details.is_empty() {
+    if health.all_steps().count() == 1 && step.details.is_empty() {
         return None;
     }
     let is_recommended = is_most_urgent && health.need.is_urgent() && !offers_restore(health);
@@ -87,9 +85,7 @@ fn is_single_action(step: &Step) -> bool {
 /// Returns whether the first step is just to plan a restore or a recovery.
 fn offers_restore(health: &HealthReport) -> bool {
     (health.need == Need::Restore || health.explains_replaced_data())
-        && health
-            .split_cautions()
-            .1
+        && health.steps
             .first()
             .is_some_and(is_single_action)
 }
@@ -98,9 +94,9 @@ pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup 
     html! {
         (render_headline(viewer, health, &health.headline()))
         ol class="next" {
-            @for (index, step) in health.steps.iter().enumerate() {
+            @for (index, step) in health.all_steps().enumerate() {
                 li {
-                    div { (render_what(viewer, step, index == health.caution_count && offers_restore(health))) }
+                    div { (render_what(viewer, step, index == health.cautions.len() && offers_restore(health))) }
                     @if !step.details.is_empty() { div class="more" { (viewer.render_advice(&step.details)) } }
                 }
             }

@@ -26,10 +26,10 @@ pub struct HealthReport {
     pub need: Need,
     /// The cluster-wide cause of `need`, if no single member explains it.
     pub finding: Option<FindingKind>,
-    /// The operator's next steps, in order. Every front end shows these.
+    /// What the operator must heed before the steps.
+    pub cautions: Vec<Step>,
+    /// The operator's next steps, in order. The first is the required action.
     pub steps: Vec<Step>,
-    /// How many of the first steps are cautions that precede the required action.
-    pub caution_count: usize,
     /// Whether the steps include those that finish a recent manual restore.
     pub has_closing_steps: bool,
     /// The newest complete and usable recovery point.
@@ -119,14 +119,18 @@ impl HealthReport {
         }
     }
 
-    /// Returns the cautions, and the steps that follow them.
-    pub(crate) fn split_cautions(&self) -> (&[Step], &[Step]) {
-        self.steps.split_at(self.caution_count)
+    /// Returns the cautions, and then the steps. Every front end shows these.
+    pub(crate) fn all_steps(&self) -> impl Iterator<Item = &Step> {
+        self.cautions.iter().chain(&self.steps)
+    }
+
+    pub(crate) fn has_steps(&self) -> bool {
+        self.all_steps().next().is_some()
     }
 
     /// Returns whether the first step is about replaced data, and has the event for its restore.
     pub(crate) fn explains_replaced_data(&self) -> bool {
-        let details = self.split_cautions().1.first().map(|step| &step.details);
+        let details = self.steps.first().map(|step| &step.details);
         let mut explanations = self
             .explanation
             .iter()

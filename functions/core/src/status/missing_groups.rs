@@ -36,7 +36,7 @@ pub(super) fn add_missing_groups(
     signals: HealthSignals<'_>,
 ) {
     // The steps that follow a restore or an undo say themselves what to do without groups.
-    let is_quiet = report.need == Need::Nothing && report.steps.is_empty();
+    let is_quiet = report.need == Need::Nothing && !report.has_steps();
     if !is_quiet || !health.lacks_control_plane(signals) {
         return;
     }

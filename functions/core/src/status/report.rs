@@ -59,7 +59,7 @@ fn status(health: HealthReport) -> EtcdClusterStatus {
         newest: health.newest.map(Slot::time),
         verified: health.verified.map(Slot::time),
         left_behind: health.left_behind.into_iter().map(Slot::time).collect(),
-        next_steps: health.steps.into_iter().collect(),
+        next_steps: health.cautions.into_iter().chain(health.steps).collect(),
     }
 }
 

@@ -31,7 +31,7 @@ impl Urgency {
 
 /// Sorts the items by their reports, most urgent first. Within a cluster, `main` wins ties.
 pub(super) fn sort_by_urgency<T>(items: &mut [T], report: impl Fn(&T) -> &HealthReport) {
-    let has_only_steps = |it: &HealthReport| it.need == Need::Nothing && !it.steps.is_empty();
+    let has_only_steps = |it: &HealthReport| it.need == Need::Nothing && it.has_steps();
     let with_steps = items.iter().map(&report).filter(|it| has_only_steps(it));
     let with_steps: BTreeSet<Cluster> = with_steps
         .map(|it| it.etcd_cluster.cluster.clone())

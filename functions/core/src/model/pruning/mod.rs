@@ -1,7 +1,7 @@
 //! Decides which snapshots to delete. `backup` and `copy` delete no backup for any other reason.
 //!
 //! A recovery point stays if any pass gives it a [`KeepReason`], and no pass takes one away. So a
-//! verdict, or a forged tag, never causes an earlier deletion.
+//! finding of `verify` never causes an earlier deletion.
 //!
 //! # The passes
 //!

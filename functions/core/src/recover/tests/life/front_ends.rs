@@ -74,7 +74,7 @@ impl ClusterLifecycle {
             ) {
                 return disagrees("the dashboard");
             }
-            let (cautions, steps) = details.health.split_cautions();
+            let (cautions, steps) = (&details.health.cautions, &details.health.steps);
             let cautions = cautions.iter().map(Step::full_text);
             let shown = Text::from_steps(cautions.chain(steps.first().map(|it| it.what.clone())));
             let alone = Assessment {

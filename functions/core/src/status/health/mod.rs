@@ -1,30 +1,29 @@
 //! Diagnoses one etcd cluster and its members, and determines the most urgent action.
 
+mod findings;
+mod steps;
+
 use std::collections::{BTreeMap, BTreeSet};
 
-use etcd_backup_contract::advice::{Remedy, Step, Text};
+use etcd_backup_contract::advice::{Remedy, Text};
 use etcd_backup_contract::point::PointState;
 use etcd_backup_contract::status::{FindingKind, Need};
 use etcd_backup_contract::text;
-use etcd_backup_contract::warning::merge_warnings;
 use jiff::{SignedDuration, Timestamp};
 
-use super::after_restore::{closing_steps, introduce_steps, lacks_members, partial_undo_step};
+use self::findings::{findings_in_newest_point, latest_damage, newest_point};
+use self::steps::add_failover;
 use super::alarm::raises_quorum_alarm;
 use super::health_report::{HealthReport, MemberHealth, Urgency};
-use super::missing_groups::{add_missing_groups, are_groups_gone};
+use super::missing_groups::add_missing_groups;
 use super::need::Symptoms;
-use super::next_steps::{StageObstacles, next_steps};
-use super::restart::Restart;
-use super::restore_offer::RestoreOffer;
 use super::restores::{RestoreIndex, UnfinishedRestore};
 use super::stopped::{is_only_stopped, rank_last};
-use crate::model::catalog::failover::{StandbyEtcdCluster, standby_etcd_clusters};
+use crate::model::catalog::failover::standby_etcd_clusters;
 use crate::model::ec2::ids::EtcdClusterId;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::ec2::tags::Tags;
-use crate::model::evidence::ClusterEvidence;
 use crate::model::inventory::account::AccountInventory;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::member::MemberState;
@@ -38,12 +37,7 @@ use crate::model::members::{HealthFault, HealthSignals, MembershipHealth, Quorum
 use crate::model::point::advice::verify_event;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::removal;
-use crate::model::point::symptom::latest_inspected_snapshot;
-use crate::model::raft::verdict::Verdict;
 use crate::model::recovery::finished::{FinishedRecovery, last_finished_recovery};
-use crate::model::restores::undone::recently_undone;
-use crate::model::snapshot::ManagedSnapshot;
-use crate::model::snapshot::verdict_warnings::VerdictWarnings;
 
 /// Time after which a pending recovery point may be stuck.
 const SNAPSHOT_COPY_TIMEOUT: SignedDuration = SignedDuration::from_hours(1);
@@ -164,96 +158,6 @@ impl<'a> HealthAssessor<'a> {
         reports
     }
 
-    /// `on_nodes` has all etcd clusters of the cluster, including this one.
-    fn add_steps(
-        &self,
-        report: &mut HealthReport,
-        state: &EtcdClusterState<'_>,
-        diagnosis: &EtcdClusterDiagnosis<'_>,
-        on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
-    ) {
-        let (snapshots, now) = (&self.listing.snapshots, self.now);
-        let healths: Vec<_> = on_nodes.iter().map(|(_, it)| it.health).collect();
-        let others = on_nodes
-            .iter()
-            .filter(|(other, _)| other.etcd_cluster != state.etcd_cluster);
-        let siblings: Vec<_> = others.clone().map(|(_, diagnosis)| *diagnosis).collect();
-
-        report.urgency.are_groups_gone = are_groups_gone(&healths, self.listing.signals());
-        report.urgency.lacks_quorum = on_nodes.iter().any(|(_, diagnosis)| {
-            diagnosis.treatment.is_some() && diagnosis.health.quorum() != QuorumState::Available
-        });
-
-        let closing = closing_steps(report, state, diagnosis, &siblings, snapshots, now);
-        report.has_closing_steps = !closing.is_empty();
-        let is_held = report.need == Need::Rejoin || siblings.iter().any(|it| lacks_members(it));
-        let repeats_restore = report.has_closing_steps && !is_held;
-        let restart = Restart::new(diagnosis.health, &healths, snapshots, now);
-        if repeats_restore && report.need.is_urgent() && restart.is_sufficient {
-            report.repair = vec![restart.as_repair()];
-        }
-
-        let offer = || {
-            let evidence =
-                ClusterEvidence::collect(self.signals, snapshots, &state.etcd_cluster, now);
-            let signals = self.listing.signals();
-            let lacks_group = are_groups_gone(&healths, signals)
-                || healths
-                    .iter()
-                    .any(|it| it.has_volume_without_group(signals));
-            RestoreOffer::new(&evidence, lacks_group, now)
-        };
-        let obstacles =
-            StageObstacles::find(on_nodes, state, &self.restores, &restart, snapshots, now);
-        report.steps = next_steps(report, diagnosis.wait.as_ref(), &offer, &obstacles);
-        let index = match report.need {
-            // The first step says what to do, and the others run kops.
-            Need::Rejoin => report.steps.len().min(1),
-            need if need.is_urgent() => report.steps.len(),
-            // A backup can wait, and is of no use while the nodes are stopped.
-            _ => 0,
-        };
-        report.steps.splice(index..index, closing);
-        if repeats_restore {
-            introduce_steps(report, diagnosis, &restart, now);
-        }
-        let mut others = others.map(|(other, _)| other);
-        if let Some(wiped) = others.find(|other| other.lineage().has_fresh_wipe()) {
-            hold_nodes(report, diagnosis, &wiped.etcd_cluster);
-        }
-        let mut cautions = Vec::new();
-        if report.has_closing_steps {
-            let mut healths = healths.iter();
-            cautions.extend(healths.find_map(|it| partial_undo_step(it, self.listing, now)));
-        }
-        cautions.extend(self.left_out_step(on_nodes));
-        if report.has_closing_steps && report.has_unlisted_members {
-            // The members that the restore has removed look lost until a backup accepts that.
-            cautions.push(Step::new(
-                "Keep kops paused until the cluster spec has only the members that now have a volume",
-            ));
-        }
-        report.caution_count = cautions.len();
-        report.steps.splice(0..0, cautions);
-    }
-
-    /// Every etcd cluster gets this step, because the steps of each may start the nodes.
-    fn left_out_step(
-        &self,
-        on_nodes: &[(&EtcdClusterState<'_>, &EtcdClusterDiagnosis<'_>)],
-    ) -> Option<Step> {
-        let intact = on_nodes.iter().filter(|(state, diagnosis)| {
-            !matches!(
-                diagnosis.need,
-                Some(Need::FinishRestore | Need::Restore | Need::Deleted)
-            ) && !state.lineage().has_fresh_wipe()
-                && recently_undone(diagnosis.health, self.now).is_empty()
-        });
-        let intact = intact.map(|(state, _)| &state.etcd_cluster);
-        let mut states = on_nodes.iter().map(|(state, _)| state);
-        states.find_map(|state| self.restores.left_out_step(state, intact.clone()))
-    }
-
     fn last_recovery(&self, state: &EtcdClusterState<'_>) -> Option<FinishedRecovery> {
         last_finished_recovery(
             &self.listing.snapshots.recoveries,
@@ -342,8 +246,8 @@ impl<'a> HealthAssessor<'a> {
         HealthReport {
             etcd_cluster: state.etcd_cluster.clone(),
             need,
+            cautions: Vec::new(),
             steps: Vec::new(),
-            caution_count: 0,
             has_closing_steps: false,
             finding: diagnosis.finding(),
             newest: state.newest_complete(),
@@ -421,22 +325,6 @@ impl<'a> HealthAssessor<'a> {
     }
 }
 
-/// Keeps stopped nodes from starting beside another etcd cluster whose data was just replaced.
-fn hold_nodes(
-    report: &mut HealthReport,
-    diagnosis: &EtcdClusterDiagnosis<'_>,
-    wiped: &EtcdClusterId,
-) {
-    let is_stopped = matches!(report.need, Need::Start | Need::Attach)
-        || (report.has_closing_steps && !diagnosis.health.detached().is_empty());
-    if is_stopped && !report.has_fresh_wipe {
-        report.steps = vec![Step::new(text![
-            "Do not start any node until {wiped} is restored, or you have accepted its new data"
-        ])];
-        report.urgency.is_waiting = true;
-    }
-}
-
 /// A member whose restored volume has no kops tags yet only looks lost.
 fn mark_waiting_members(members: &mut [MemberHealth], restores: &[UnfinishedRestore]) {
     for member in members {
@@ -462,45 +350,6 @@ fn verify_first_advice(etcd_cluster: &EtcdClusterId, slot: Slot) -> Text {
          working again. To verify it, ",
         Remedy::send(verify_event(etcd_cluster, slot))
     ]
-}
-
-/// Puts the restore of the cluster's copies before any other step. Nodes that start earlier run an
-/// empty or stale etcd.
-fn add_failover(report: &mut HealthReport, standby: &[StandbyEtcdCluster]) {
-    let id = &report.etcd_cluster;
-    let own = standby.iter().find(|standby| standby.id == *id);
-    let sibling = || {
-        let mut standby = standby.iter();
-        standby.find(|standby| standby.id.cluster == id.cluster)
-    };
-    let has_volumes = report.members.iter().any(|member| member.volume.is_some());
-    if let Some(own) = own.filter(|own| own.is_failing_over) {
-        // `backup` reports such a loss too, and knows nothing of the failover.
-        let mut members = report.members.iter();
-        let is_lost = report.need == Need::Restore && members.any(|it| it.volume.is_none());
-        report.need = Need::Restore;
-        report.urgency.need = Need::Restore;
-        report.finding = (has_volumes && !is_lost).then_some(FindingKind::CopiesNotRestored);
-        report.steps = vec![Step::new(own.advice())];
-        report.caution_count = 0;
-    } else if let Some(first) = own.or_else(sibling) {
-        if let Some(own) = own.filter(|_| has_volumes && !report.need.is_urgent()) {
-            if own.has_started_empty() {
-                report.need = Need::Compare;
-                report.urgency.need = Need::Compare;
-                report.finding = Some(FindingKind::CopiesNotRestored);
-            } else {
-                report.need = Need::Attach;
-            }
-        }
-        let is_stopped = own.is_some() || first.is_failing_over;
-        if is_stopped && matches!(report.need, Need::Start | Need::Attach) {
-            // These steps would advise against a restore, and start the nodes.
-            report.steps.clear();
-        }
-        report.steps.insert(0, Step::new(first.advice()));
-        report.caution_count = 0;
-    }
 }
 
 /// Returns the newest point if it is partial and unverified. `verify` reads such a point only when
@@ -544,56 +393,6 @@ fn newest_verified_before_wipe(state: &EtcdClusterState<'_>) -> Option<Slot> {
         Some(replacement) => Some(replacement.before),
         None => state.newest_verified(),
     }
-}
-
-fn newest_point<'s>(state: &'s EtcdClusterState<'_>) -> Option<&'s RecoveryPoint> {
-    let newest = state.newest_complete()?;
-    state.points.iter().find(|point| point.slot == newest)
-}
-
-/// Describes the problems in the newest complete point. Returns `None` if `verify` found none, or
-/// has not read it yet.
-fn findings_in_newest_point(state: &EtcdClusterState<'_>) -> Option<Text> {
-    let point = newest_point(state).filter(|point| !point.has_outdated_verdict())?;
-    describe_findings(
-        &state.etcd_cluster,
-        point.selected_snapshots().into_values(),
-    )
-}
-
-/// Describes the findings in each member's last verified snapshot, if that snapshot is `degraded`.
-/// Replacing the member's volume clears the findings. Having an older, intact recovery point does
-/// not clear them.
-fn latest_damage(state: &EtcdClusterState<'_>) -> Option<Text> {
-    let degraded = state
-        .health
-        .member_list
-        .volumes
-        .iter()
-        .filter_map(|(member, volume)| latest_inspected_snapshot(&state.points, member, &volume.id))
-        .filter(|snapshot| snapshot.verdict() == Some(Verdict::Degraded));
-    describe_findings(&state.etcd_cluster, degraded)
-}
-
-/// Describes the problems that `verify` found in these snapshots, if any.
-fn describe_findings<'s>(
-    etcd_cluster: &EtcdClusterId,
-    snapshots: impl Iterator<Item = &'s ManagedSnapshot>,
-) -> Option<Text> {
-    let mut not_ok = VerdictWarnings::new();
-    for snapshot in snapshots {
-        if let Some(found) = snapshot.verification_for_display() {
-            not_ok.add(&snapshot.id, &snapshot.member_ref.member, &found);
-        }
-    }
-    let warnings = not_ok.warnings(etcd_cluster);
-    if warnings.is_empty() {
-        return None;
-    }
-    let messages = merge_warnings(&warnings)
-        .into_iter()
-        .map(|warning| warning.message);
-    Some(Text::join(messages, "; "))
 }
 
 /// Describes the fault of a member that can be backed up but is not working.
