@@ -15,9 +15,9 @@ use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::scope::Scope;
 use crate::model::ec2::slot::{Slot, SlotInterval};
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::pruning::DeletionOutcome;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::members::diagnosis::{EtcdClusterDiagnosis, diagnose};
+use crate::model::pruning::DeletionOutcome;
 
 /// The metrics of one etcd cluster after a run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -157,11 +157,11 @@ pub(super) fn parked_clusters(states: &[EtcdClusterState<'_>], scope: &Scope) ->
     parked
 }
 
-/// Counts each etcd cluster's members that have their volumes but are unhealthy. `stopped` holds the
-/// kops clusters whose nodes may be stopped for a restore.
+/// Counts each etcd cluster's members that have their volumes but are unhealthy. `restoring` holds the
+/// kops clusters with a recent restore, whose volumes may be detached on purpose.
 pub(super) fn not_working_counts(
     states: &[EtcdClusterState<'_>],
-    stopped: &BTreeSet<Cluster>,
+    restoring: &BTreeSet<Cluster>,
     parked: &BTreeSet<Cluster>,
     now: Timestamp,
 ) -> Vec<usize> {
@@ -173,14 +173,14 @@ pub(super) fn not_working_counts(
     states
         .iter()
         .zip(&diagnoses)
-        .map(|(state, diagnosis)| count_not_working(state, diagnosis, stopped, parked, now))
+        .map(|(state, diagnosis)| count_not_working(state, diagnosis, restoring, parked, now))
         .collect()
 }
 
 fn count_not_working(
     state: &EtcdClusterState<'_>,
     diagnosis: &EtcdClusterDiagnosis<'_>,
-    stopped: &BTreeSet<Cluster>,
+    restoring: &BTreeSet<Cluster>,
     parked: &BTreeSet<Cluster>,
     now: Timestamp,
 ) -> usize {
@@ -205,7 +205,7 @@ fn count_not_working(
     // detaches one volume at a time. Detached members therefore count only if the remaining members
     // have no quorum.
     let detached = state.health.detached();
-    if !stopped.contains(&state.etcd_cluster.cluster)
+    if !restoring.contains(&state.etcd_cluster.cluster)
         && !state.health.has_quorum_without(detached.len())
     {
         not_working.extend(detached);

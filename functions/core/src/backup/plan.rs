@@ -12,8 +12,8 @@ use crate::model::ec2::ids::{Cluster, EtcdClusterId, Member, SnapshotId, VolumeI
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::new_snapshot::PlannedSnapshot;
 use crate::model::inventory::problem::MemberProblem;
-use crate::model::pruning::PrunePlan;
 use crate::model::members::lost::MemberLoss;
+use crate::model::pruning::PrunePlan;
 use crate::model::recovery::unfinished::UnfinishedRecovery;
 use crate::model::snapshot::{ManagedSnapshot, SnapshotState};
 

@@ -16,7 +16,7 @@ use super::warnings;
 use crate::model::ec2::ids::{Cluster, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::account::AccountInventory;
-use crate::model::inventory::exemption::clusters_stopped_for_restore;
+use crate::model::inventory::exemption::clusters_with_recent_restore;
 use crate::model::inventory::left_out::left_out_clusters;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::new_snapshot::BackupTrigger;
@@ -37,7 +37,7 @@ pub fn plan(
     now: Timestamp,
 ) -> BackupPlan {
     let locks_warning = listing.locks_warning();
-    let stopped = clusters_stopped_for_restore(&listing, now);
+    let restoring = clusters_with_recent_restore(&listing, now);
     let inventory = AccountInventory::new(
         HealthSignals::from_volumes(&listing.volumes),
         listing.snapshots,
@@ -78,7 +78,7 @@ pub fn plan(
         locks_unknown: listing.locks_error.is_some(),
     };
     let mut etcd_clusters = Vec::new();
-    let not_working = not_working_counts(&states, &stopped, &parked, now);
+    let not_working = not_working_counts(&states, &restoring, &parked, now);
     for (state, not_working) in states.into_iter().zip(not_working) {
         etcd_clusters.push(planner.plan_etcd_cluster(state, not_working, &mut warnings));
     }

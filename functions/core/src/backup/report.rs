@@ -18,11 +18,11 @@ use super::plan::{BackupPlan, EtcdClusterBackupPlan, MemberBackupPlan, SlotSnaps
 use crate::model::ec2::ids::{Cluster, EtcdClusterId, MemberRef};
 use crate::model::ec2::outcomes::zip_outcomes;
 use crate::model::ec2::slot::Slot;
-use crate::model::pruning::DeletionOutcome;
-use crate::model::pruning::{PointRetention, PruneReason, SnapshotDeletion};
 use crate::model::point::failed_backup::BackupFailedDetail;
 use crate::model::point::recovery_point::{PointState, skew, to_millis};
 use crate::model::point::retention::KeepReason;
+use crate::model::pruning::DeletionOutcome;
+use crate::model::pruning::{PointRetention, PruneReason, SnapshotDeletion};
 use crate::model::snapshot::SnapshotState;
 
 /// The response, failure summary and metrics of a backup run.

@@ -85,9 +85,7 @@ fn is_single_action(step: &Step) -> bool {
 /// Returns whether the first step is just to plan a restore or a recovery.
 fn offers_restore(health: &HealthReport) -> bool {
     (health.need == Need::Restore || health.explains_replaced_data())
-        && health.steps
-            .first()
-            .is_some_and(is_single_action)
+        && health.steps.first().is_some_and(is_single_action)
 }
 
 pub(super) fn render_all(viewer: &ViewContext, health: &HealthReport) -> Markup {

@@ -9,10 +9,10 @@ use super::request::CopySettings;
 use crate::model::ec2::ids::{EtcdClusterId, SnapshotId};
 use crate::model::ec2::slot::Slot;
 use crate::model::inventory::copies::CopyHistory;
-use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::lineage::Continuity;
 use crate::model::lineage::usable::DataNeed;
 use crate::model::point::recovery_point::PointState;
+use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 
 /// The copies that must not be deleted, whatever the retention policy says.
 pub(super) struct InUse<'a> {

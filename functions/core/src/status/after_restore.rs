@@ -18,7 +18,7 @@ use crate::model::inventory::classified::ClassifiedSnapshots;
 use crate::model::inventory::listing::Ec2Listing;
 use crate::model::inventory::state::EtcdClusterState;
 use crate::model::kops::spec::{
-    increased_size, previous_member_lists, revert_members_step, update_members_step,
+    increased_size, previous_member_lists, spec_step_after_undo, spec_step_for_members,
     update_volume_size_step,
 };
 use crate::model::kops::terraform::{pre_apply_advice, reimport_commands, state_rm_command};
@@ -156,7 +156,7 @@ fn steps_before_kops(
         let previous = previous_member_lists(id, &restored, volumes, backups);
         let members = &health.member_list.members;
         if previous.iter().any(|list| list != members) {
-            steps.push(update_members_step(id, members, &previous));
+            steps.push(spec_step_for_members(id, members, &previous));
         }
         let size = increased_size(id, volumes, backups);
         steps.extend(size.map(|size| update_volume_size_step(id, size)));
@@ -190,7 +190,7 @@ fn undo_steps(
         // No backup shows how far the old volumes had got.
         started.push(StartedMembers::with_volumes(health, &[], &[]));
         let switched = undone.iter().map(|member| (member.withdrawn, member.old));
-        revert_members.extend(revert_members_step(&health.etcd_cluster, switched));
+        revert_members.extend(spec_step_after_undo(&health.etcd_cluster, switched));
         // Terraform was also told to forget the members that got no restored volume.
         for (member, volume) in &health.member_list.volumes {
             imports.push((member_ref(health, member), &volume.id));

@@ -20,7 +20,7 @@ use crate::model::point::advice::{
 };
 use crate::model::restores::checks::{StartedMembers, check_members};
 use crate::model::restores::closing_steps::recently_restored;
-use crate::model::restores::in_progress::TAG_NO_WAITING_VOLUME;
+use crate::model::restores::in_progress::WAITING_VOLUMES_CAUTION;
 
 /// What stands in the way of a restore's second stage.
 pub(super) struct StageObstacles<'a> {
@@ -195,7 +195,7 @@ fn finish_restores(health: &HealthReport, obstacles: &StageObstacles<'_>) -> Vec
         } else {
             "Finish the restore, or undo it"
         };
-        steps.push(Step::new(format!("{what}. {TAG_NO_WAITING_VOLUME}")).with_details(details));
+        steps.push(Step::new(format!("{what}. {WAITING_VOLUMES_CAUTION}")).with_details(details));
     }
     for restore in &health.finished {
         if restore.is_undo_started {

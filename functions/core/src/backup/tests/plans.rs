@@ -8,8 +8,8 @@ use crate::model::ec2::slot::Slot;
 use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::MEMBERS;
 use crate::model::inventory::listing::Ec2Listing;
-use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::pruning::{PrunePlan, PruneProtections, plan_prune};
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::Snapshot;
 

@@ -7,8 +7,8 @@ use jiff::SignedDuration;
 use super::plans::prune_with_protections;
 use crate::model::ec2::slot::Slot;
 use crate::model::fixtures::point;
-use crate::model::pruning::PruneProtections;
 use crate::model::point::recovery_point::RecoveryPoint;
+use crate::model::pruning::PruneProtections;
 use crate::model::settings::BackupSettings;
 use crate::model::snapshot::SnapshotState::Completed;
 

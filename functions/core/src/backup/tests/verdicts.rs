@@ -7,10 +7,10 @@ use proptest::prelude::*;
 use super::super::BackupRunRequest;
 use super::histories::{RunInput, run_inputs, snapshot_ids, without_verdicts};
 use super::plans::{SLOT, deleted_ids, plan_with_settings, run_prune, three_volumes};
-use crate::model::pruning::PrunePlan;
 use crate::model::point::recovery_point::{PointState, RecoveryPoint};
 use crate::model::point::retention::KeepReason;
 use crate::model::point::retention::tests::policies::policies;
+use crate::model::pruning::PrunePlan;
 use crate::model::settings::BackupSettings;
 
 fn reasons<'a>(plan: &'a PrunePlan, point: &RecoveryPoint) -> &'a BTreeSet<KeepReason> {

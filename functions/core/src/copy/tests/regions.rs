@@ -16,9 +16,9 @@ use crate::model::ec2::volume::Volume;
 use crate::model::fixtures::{MEMBERS, point};
 use crate::model::inventory::copies::CopyInventory;
 use crate::model::inventory::listing::Ec2Listing;
-use crate::model::pruning::DeletionOutcome;
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::retention::RetentionPolicy;
+use crate::model::pruning::DeletionOutcome;
 use crate::model::snapshot::{Snapshot, SnapshotState};
 use crate::verify::{
     self, ObservedSnapshots, VerifyPlan, VerifyPolicy, VerifyRequest, VerifySettings,

@@ -68,8 +68,8 @@ impl EtcdClusterState<'_> {
     }
 }
 
-/// Returns the kops clusters whose nodes may be stopped for a recent restore of any etcd cluster.
-pub(crate) fn clusters_stopped_for_restore(
+/// Returns the kops clusters in which a restore of any etcd cluster has recently begun.
+pub(crate) fn clusters_with_recent_restore(
     listing: &Ec2Listing,
     now: Timestamp,
 ) -> BTreeSet<Cluster> {

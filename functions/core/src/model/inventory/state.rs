@@ -456,7 +456,8 @@ impl<'a> EtcdClusterState<'a> {
             },
             locked: run.locked.iter().collect(),
             retired: retired.collect(),
-            lacks_attached_quorum: run.is_scheduled && !self.health.has_quorum_on(Volume::is_attached),
+            lacks_attached_quorum: run.is_scheduled
+                && !self.health.has_quorum_on(Volume::is_attached),
             ..PruneProtections::default()
         };
         let (policy, max_prune) = (&settings.policy, settings.max_prune);

@@ -88,7 +88,7 @@ pub(crate) fn previous_member_lists(
 
 /// Returns the step that reverts the spec's members after an undo, if the restore had changed them.
 /// `switched` has each restored volume, with the old volume that takes its place.
-pub(crate) fn revert_members_step<'v>(
+pub(crate) fn spec_step_after_undo<'v>(
     etcd_cluster: &EtcdClusterId,
     switched: impl IntoIterator<Item = (&'v Volume, &'v Volume)>,
 ) -> Option<Step> {
@@ -99,12 +99,12 @@ pub(crate) fn revert_members_step<'v>(
     };
     switched.into_iter().find_map(|(restored, old)| {
         let (restored, old) = (listed(restored)?, listed(old)?);
-        (restored != old).then(|| update_members_step(etcd_cluster, &old, &[restored].into()))
+        (restored != old).then(|| spec_step_for_members(etcd_cluster, &old, &[restored].into()))
     })
 }
 
 /// Returns the step that gives the cluster spec the `restored` members instead of the `previous` ones.
-pub(crate) fn update_members_step(
+pub(crate) fn spec_step_for_members(
     etcd_cluster: &EtcdClusterId,
     restored: &BTreeSet<Member>,
     previous: &BTreeSet<BTreeSet<Member>>,

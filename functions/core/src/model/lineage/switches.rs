@@ -98,7 +98,7 @@ pub(super) fn find_switches<'a>(
             let retired_at = restored.iter().filter_map(|it| it.retired_at()).min();
             let latest = retired_at.map_or(Timestamp::MAX, Slot::time);
             let origins: Vec<_> = restored.into_iter().map(VolumeOrigin::from).collect();
-            let time = date_restore(&origins, created..=latest, points, volumes);
+            let time = estimate_cutover_time(&origins, created..=latest, points, volumes);
             switches.push((time, Switch::Restore(origins)));
         }
     }
@@ -109,7 +109,7 @@ pub(super) fn find_switches<'a>(
 
 /// Returns when restored volumes came into use, within `possible`: no earlier than the last snapshot
 /// of older volumes before their own first snapshot.
-pub(super) fn date_restore(
+pub(super) fn estimate_cutover_time(
     restored: &[VolumeOrigin<'_>],
     possible: RangeInclusive<Timestamp>,
     points: &[RecoveryPoint],
@@ -225,7 +225,7 @@ fn recorded_switches<'a>(
     // The old volumes have no tags by then, so only a backup that was running can still snapshot them.
     let latest = undone.map_or(Timestamp::MAX, |undone| undone.max(started));
     let latest = latest.min(started + MAX_BACKUP_DURATION);
-    let time = date_restore(&restored, started..=latest, points, volumes);
+    let time = estimate_cutover_time(&restored, started..=latest, points, volumes);
     let restore = (time, Switch::Restore(restored));
     [restore].into_iter().chain(undo).collect()
 }

@@ -34,16 +34,16 @@ pub(super) fn held_points(
     newest_usable: Option<Slot>,
 ) -> Vec<Slot> {
     let mut events = find_events(newest_first, volumes.live, current_slot);
-    let mut held = held_by(&events, newest_first, newest_usable);
+    let mut held = points_still_held(&events, newest_first, newest_usable);
     // An earlier event ends a hold sooner, and a node could forge a retired volume's tags.
     events.extend(find_retired_events(newest_first, volumes.retired));
-    held.extend(held_by(&events, newest_first, newest_usable));
+    held.extend(points_still_held(&events, newest_first, newest_usable));
     held
 }
 
-/// Only the first event after a point counts, or a cluster that is recreated daily would keep all
-/// its points.
-fn held_by(
+/// Returns the points whose hold has not ended. Only the first event after a point counts, or a
+/// cluster that is recreated daily would keep all its points.
+fn points_still_held(
     events: &BTreeSet<Slot>,
     newest_first: &[RecoveryPoint],
     newest_usable: Option<Slot>,

@@ -20,8 +20,8 @@ use crate::model::restores::joint::other_undo_events;
 use crate::model::snapshot::ManagedSnapshot;
 
 /// kops would tag the waiting volumes too.
-pub(crate) const TAG_NO_WAITING_VOLUME: &str = "Keep kops paused, and do not tag the waiting volumes \
-    yourself: a member that starts too early can make another hang";
+pub(crate) const WAITING_VOLUMES_CAUTION: &str = "Keep kops paused, and do not tag the waiting \
+    volumes yourself: a member that starts too early can make another hang";
 
 /// A restore whose new volumes are waiting for the next stage, or for an operator to resume it.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -14,7 +14,7 @@ use crate::model::ec2::ids::{EtcdClusterId, Member, Zone};
 use crate::model::ec2::tags::{Membership, Tags};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::live_member_volumes;
-use crate::model::kops::spec::update_members_step;
+use crate::model::kops::spec::spec_step_for_members;
 use crate::model::restore_tags::id::RestoreId;
 
 /// The differences between the members in the cluster spec, as inferred from the volumes, and those
@@ -96,7 +96,7 @@ impl<'s> ChangedMembers<'s> {
 
     /// Returns the step to take before kops runs again.
     pub(crate) fn step_after(&self) -> Step {
-        update_members_step(
+        spec_step_for_members(
             &self.sources.etcd_cluster,
             &self.sources.expected,
             &self.member_lists,

@@ -22,7 +22,7 @@ use super::undo_plan::{MemberUndoPlan, UndoPlan};
 use crate::model::ec2::ids::{EtcdCluster, EtcdClusterId, MemberRef, VolumeId};
 use crate::model::ec2::volume::Volume;
 use crate::model::kops::discovery::volume_etcd_cluster;
-use crate::model::kops::spec::revert_members_step;
+use crate::model::kops::spec::spec_step_after_undo;
 use crate::model::members::{HealthSignals, MembershipHealth};
 use crate::model::restores::joint::{other_undo_events, undo_events_around};
 use crate::restore::advice::steps::nodes::AffectedNodes;
@@ -86,7 +86,7 @@ pub fn plan_undo(
         Some((member.new_volume(volumes)?, old))
     });
     Ok(UndoPlan {
-        revert_members: revert_members_step(etcd_cluster, switched),
+        revert_members: spec_step_after_undo(etcd_cluster, switched),
         layout: health.layout,
         etcdctl: health.etcdctl,
         lost_others: lost_others(observed, etcd_cluster),

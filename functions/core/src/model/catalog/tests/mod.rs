@@ -8,9 +8,9 @@ use super::*;
 use crate::model::ec2::ids::Member;
 use crate::model::ec2::tags;
 use crate::model::fixtures::{MEMBERS, etcd_cluster, main_etcd_cluster, ok_verdict_tag, point};
-use crate::model::pruning::{PruneProtections, plan_prune};
 use crate::model::lineage::Continuity;
 use crate::model::point::retention::RetentionPolicy;
+use crate::model::pruning::{PruneProtections, plan_prune};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Pending};
 

@@ -8,7 +8,7 @@ use super::Tracer;
 use crate::model::ec2::ids::{SnapshotId, VolumeId};
 use crate::model::lineage::baseline::Baseline;
 use crate::model::lineage::regions::RestoredCopy;
-use crate::model::lineage::switches::{VolumeOrigin, date_restore};
+use crate::model::lineage::switches::{VolumeOrigin, estimate_cutover_time};
 use crate::model::lineage::{Branch, Line, LineId, Origin};
 use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::snapshot::ManagedSnapshot;
@@ -76,7 +76,8 @@ impl<'a> Tracer<'a> {
 
     fn fork(&mut self, volumes: &[VolumeOrigin<'a>], time: Timestamp) {
         let created = self.created(volumes).unwrap_or(time);
-        let time = date_restore(volumes, created..=time, self.points, self.sources.volumes);
+        let time =
+            estimate_cutover_time(volumes, created..=time, self.points, self.sources.volumes);
         let source = self.source_point(volumes);
         let source = source.map(|point| (self.lineage.points[&point.slot].line, point.slot.time()));
         let source = source.or_else(|| self.add_source_copy(volumes));

@@ -17,7 +17,7 @@ use crate::model::restores::checks::{StartedMembers, check_etcd, check_members};
 use crate::model::restores::closing_steps::{
     remove_leases_step, replace_nodes_step, restart_external_clients_step, resume_kops_step,
 };
-use crate::model::restores::in_progress::TAG_NO_WAITING_VOLUME;
+use crate::model::restores::in_progress::WAITING_VOLUMES_CAUTION;
 use crate::model::restores::node_steps::with_missing_groups_advice;
 use crate::model::store::before_start::prepare_store_step;
 use crate::model::volume_plan::member_plan::NewVolumeIds;
@@ -202,7 +202,7 @@ impl<'a> Cutover<'a> {
             ". Only when these first-stage members are healthy, ",
             Remedy::NextStage
         ]);
-        step.with_details(text!["{TAG_NO_WAITING_VOLUME}. ", self.undo_advice()])
+        step.with_details(text!["{WAITING_VOLUMES_CAUTION}. ", self.undo_advice()])
     }
 
     fn started_members(
