@@ -12,7 +12,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::plan::{InspectionPlan, ObservedSnapshots, SnapshotInspection, VerifyPlan};
 use super::request::{VerifyPolicy, VerifyRequest, VerifySettings};
-use super::typed_time::later_points_advice;
+use super::typed_time::{later_points_advice, timings};
 use crate::model::ec2::fields::PointSelector;
 use crate::model::ec2::ids::{EtcdClusterId, Member, Region, SnapshotId};
 use crate::model::ec2::scope::ClusterSet;
@@ -122,8 +122,9 @@ fn plan_in_history(
                 warnings,
             } = observed_points(observed, |other| other == etcd_cluster);
             let points = by_etcd_cluster.remove(etcd_cluster).unwrap_or_default();
+            let timings = timings(&points, now);
             let later = typed_minute
-                .and_then(|minute| LaterInMinute::find(minute, &points))
+                .and_then(|minute| LaterInMinute::find(minute, timings.iter().copied()))
                 .map(|later| later_points_advice(&later, etcd_cluster, source_region.as_ref()));
             let Some(requested) = requested_point(&points, *point, *at) else {
                 return Err(no_such_point(etcd_cluster, *point, *at).and(later));
@@ -135,7 +136,7 @@ fn plan_in_history(
                 let warning = etcd_cluster.warning(WarningType::NewerPointPassedOver, later);
                 plan.warnings.push(warning);
             }
-            if let Some(late_start) = LateStart::find(requested.slot.time(), &points)
+            if let Some(late_start) = LateStart::find(requested.slot.time(), timings)
                 && *at == Some(requested.slot.time())
             {
                 plan.warnings.push(late_start.warning());

@@ -9,8 +9,11 @@ use jiff::Timestamp;
 
 use crate::model::ec2::ids::{EtcdClusterId, Region};
 use crate::model::ec2::slot::Slot;
+use crate::model::lineage::{Lineage, LineageSources};
 use crate::model::point::advice::verify_event;
-use crate::model::point::by_time::LaterInMinute;
+use crate::model::point::by_time::{LaterInMinute, PointTiming};
+use crate::model::point::divergence::Divergences;
+use crate::model::point::recovery_point::RecoveryPoint;
 use crate::model::point::time_limit::parse_at;
 use crate::model::time_input::format_as_typed;
 
@@ -35,6 +38,21 @@ pub fn plan_with_typed_time(event: &Event, now: Timestamp) -> Option<restore::Ev
         at: Some(format_as_typed(input, at)),
         ..restore::Event::default()
     }))
+}
+
+/// Returns when the points were taken, and which of them a plan could use.
+pub(super) fn timings(newest_first: &[RecoveryPoint], now: Timestamp) -> Vec<PointTiming> {
+    let lineage = Lineage::trace(newest_first, LineageSources::default());
+    let divergences = Divergences::find(newest_first, &[]);
+    let timing = |point| {
+        let (need, _) = lineage.usable_snapshots(point, &divergences, now);
+        PointTiming {
+            slot: point.slot.time(),
+            last_start: point.last_start(),
+            may_be_usable: need.may_be_usable(),
+        }
+    };
+    newest_first.iter().map(timing).collect()
 }
 
 /// Names the points that were taken later in the typed minute, each with the event that verifies it.

@@ -3,7 +3,7 @@
 use etcd_backup_contract::advice::Text;
 use jiff::Timestamp;
 
-use super::{DataCatalog, DataEntry, DataNeed, DataRequest};
+use super::{DataCatalog, DataEntry, DataRequest};
 use crate::model::ec2::slot::Slot;
 use crate::model::point::by_time::{LateStart, LaterInMinute, PointTiming};
 use crate::model::time_input::TypedMinute;
@@ -71,6 +71,6 @@ fn timing(entry: &DataEntry) -> Option<PointTiming> {
     Some(PointTiming {
         slot: entry.point?.time(),
         last_start: Some(entry.last_start),
-        may_be_usable: !matches!(entry.need, DataNeed::Corrupt | DataNeed::Quorum),
+        may_be_usable: entry.need.may_be_usable(),
     })
 }

@@ -42,6 +42,13 @@ pub(crate) enum DataNeed {
     Corrupt,
 }
 
+impl DataNeed {
+    /// Returns whether a quorum can be restored, or may become restorable, as a pending one does.
+    pub(crate) fn may_be_usable(self) -> bool {
+        !matches!(self, Self::Corrupt | Self::Quorum)
+    }
+}
+
 /// Whether a backup can be recommended, best first. `plan`, pruning and `copy` all start from this.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Suitability {

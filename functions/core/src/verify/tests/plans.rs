@@ -14,6 +14,7 @@ use crate::model::fixtures::{MEMBERS, main_etcd_cluster, managed_snapshot, ok_ve
 use crate::model::raft::verdict::{self, Verdict};
 use crate::model::snapshot::Snapshot;
 use crate::model::snapshot::SnapshotState::{Completed, Error, Other, Pending};
+use crate::model::time_input::TypedMinute;
 
 #[test]
 fn sweep_orders_points_latest_first() {
@@ -262,4 +263,31 @@ fn partial_point_is_read_with_warnings() {
         "{:?}",
         plan.warnings
     );
+}
+
+#[test]
+fn later_point_in_the_typed_minute_is_named_only_if_a_plan_could_use_it() {
+    let at = "2026-11-23T02:00:00Z".parse().unwrap();
+    let request = VerifyRequest::Point {
+        source_region: None,
+        etcd_cluster: main_etcd_cluster(),
+        point: PointSelector::Latest,
+        at: Some(at),
+        typed_minute: TypedMinute::of("2026-11-23 02:00", at),
+        deep: false,
+    };
+    for (states, is_named) in [
+        ([Completed, Completed, Error], true),
+        ([Pending, Pending, Pending], true),
+        ([Completed, Error, Error], false),
+    ] {
+        let mut all = point(OLDER_SLOT, &[Completed; 3]).to_ec2_snapshots();
+        all.extend(point("2026-11-23T02:00:30Z", &states).to_ec2_snapshots());
+
+        let plan = expect_inspections(&request, all);
+
+        let mut warnings = plan.warnings.iter();
+        let has_note = warnings.any(|it| it.kind == WarningType::NewerPointPassedOver);
+        assert_eq!(has_note, is_named, "{states:?}");
+    }
 }

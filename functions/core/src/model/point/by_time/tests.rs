@@ -1,4 +1,5 @@
 use etcd_backup_contract::point::{PointState, SetReport, Verdict};
+use etcd_backup_contract::restore::{ListedMember, ListedState};
 
 use super::*;
 use crate::model::time_input::TypedMinute;
@@ -25,7 +26,27 @@ fn point(hour: u8) -> ListedPoint {
             set: None,
             set_reason: None,
         },
-        members: Vec::new(),
+        members: vec![member(ListedState::Completed, None)],
+    }
+}
+
+fn member(state: ListedState, verified: Option<&str>) -> ListedMember {
+    ListedMember {
+        member: "a".to_owned(),
+        snapshot: None,
+        volume: None,
+        zone: None,
+        size_gib: None,
+        state,
+        verified: verified.map(str::to_owned),
+    }
+}
+
+fn corrupt(point: ListedPoint) -> ListedPoint {
+    ListedPoint {
+        verified: Some(Verdict::Corrupt),
+        members: vec![member(ListedState::Completed, Some("corrupt"))],
+        ..point
     }
 }
 
@@ -44,10 +65,7 @@ fn selects_latest_usable_point_before_time() {
             flaw: Some("a flaw".to_owned()),
             ..point(17)
         },
-        ListedPoint {
-            verified: Some(Verdict::Corrupt),
-            ..point(16)
-        },
+        corrupt(point(16)),
         point(15),
         point(14),
     ];
@@ -85,13 +103,22 @@ fn minute_has_the_later_points_that_may_be_usable() {
         ListedPoint {
             state: PointState::Pending,
             taken: None,
+            members: vec![member(ListedState::Pending, None)],
             ..pin("19:12:50")
         },
-        ListedPoint {
-            verified: Some(Verdict::Corrupt),
-            ..pin("19:12:40")
-        },
+        corrupt(pin("19:12:40")),
         pin("19:12:37"),
+        ListedPoint {
+            state: PointState::Partial,
+            members: [
+                ListedState::Completed,
+                ListedState::Error,
+                ListedState::Missing,
+            ]
+            .map(|state| member(state, None))
+            .to_vec(),
+            ..pin("19:12:30")
+        },
         ListedPoint {
             taken: Some(timestamp("2026-12-25T19:12:10Z")),
             ..point(19)
@@ -117,10 +144,7 @@ fn only_a_time_that_names_a_scheduled_point_notes_its_late_start() {
             ..pin("19:12:37")
         },
         point(19),
-        ListedPoint {
-            verified: Some(Verdict::Corrupt),
-            ..point(18)
-        },
+        corrupt(point(18)),
         pin("17:00:00"),
     ];
     let late_start = |at: &str| LateStart::find(timestamp(&format!("2026-12-25T{at}Z")), &points);
