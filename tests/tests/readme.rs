@@ -168,7 +168,7 @@ async fn reference_pages_have_valid_events_and_all_fields() {
 
 /// Returns the runbook's commands, split into words and without trailing comments.
 fn runbook_commands() -> Vec<Vec<&'static str>> {
-    let runbook = include_str!("../../docs/restore.md");
+    let runbook = include_str!("../../docs/other-restores.md");
     let block = runbook
         .split("  invoke() {")
         .nth(1)
@@ -258,7 +258,7 @@ async fn runbook_commands_restore_lost_cluster_in_stages() {
 
 #[test]
 fn runbook_policy_allows_only_plan_function() {
-    let policies = json_blocks(include_str!("../../docs/restore.md"))
+    let policies = json_blocks(include_str!("../../docs/console.md"))
         .into_iter()
         .filter(|block| block["Statement"].is_array());
     let [policy] = <[Value; 1]>::try_from(policies.collect::<Vec<_>>()).unwrap();

@@ -87,7 +87,7 @@ class Masters(unittest.TestCase):
     def test_etcd_manager_ctl_is_that_of_the_container(self) -> None:
         # The image is built with ko (.ko.yaml of etcd-manager), which puts programs into /ko-app.
         pid = self.started("etcd-manager", "/ko-app/etcd-manager", {})
-        [block] = [each for each in blocks("docs/restore.md") if "etcd-manager-ctl() {" in each]
+        [block] = [each for each in blocks("docs/other-restores.md") if "etcd-manager-ctl() {" in each]
         ctl = f"nsenter -t {pid} -m /ko-app/etcd-manager-ctl --backup-store=s3://state-store/k8s.example.com/backups/etcd/main"
         self.assertEqual(self.calls(re.sub("<.*>", "name", block)), [f"{ctl} list-backups", f"{ctl} restore-backup name"])
 

@@ -65,7 +65,7 @@ explained! {
         /// event.
         NotOurs = "NotOurs" =>
             "Add the fields named in the message. `verify` and `export` read only this tool's \
-             snapshots, so [inspect others manually](../restore.md#inspect-a-volume)",
+             snapshots, so [inspect others manually](../other-restores.md#inspect-a-volume)",
         /// A member has no completed snapshot, or the recovery point is
         /// [flawed](backup.md#trusted-snapshots).
         IncompleteRecoveryPoint = "IncompleteRecoveryPoint" =>
@@ -81,7 +81,7 @@ explained! {
         SetContradicts = "SetContradicts" =>
             "Choose another point. Or use the suggested events to restore the consistent members \
              (then replace the rest), or to [rebuild from one \
-             member](../restore.md#build-a-standalone-etcd-from-one-member)",
+             member](../other-restores.md#build-a-standalone-etcd-from-one-member)",
         /// The [second stage](../restore.md#two-stage-restores) needs the first-stage volumes to
         /// have been attached for a minute.
         QuorumNotUp = "QuorumNotUp" =>

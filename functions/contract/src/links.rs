@@ -2,8 +2,10 @@
 //! by a caller that knows the documentation URL.
 
 /// The pages that messages link to.
-const PAGES: [DocLink; 11] = [
+const PAGES: [DocLink; 13] = [
     DocLink("docs/deploy.md"),
+    DocLink("docs/disasters.md"),
+    DocLink("docs/other-restores.md"),
     DocLink("docs/recover.md"),
     DocLink("docs/reference/backup.md"),
     DocLink("docs/reference/export.md"),
@@ -44,10 +46,11 @@ impl DocLink {
     }
 }
 
-/// `docs/restore.md#roll-back-a-failed-etcd-upgrade`
-pub const FAILED_ETCD_UPGRADE: DocLink = DocLink("docs/restore.md#roll-back-a-failed-etcd-upgrade");
-/// `docs/restore.md#restore-a-deleted-cluster`
-pub const DELETED_CLUSTER: DocLink = DocLink("docs/restore.md#restore-a-deleted-cluster");
+/// `docs/disasters.md#roll-back-a-failed-etcd-upgrade`
+pub const FAILED_ETCD_UPGRADE: DocLink =
+    DocLink("docs/disasters.md#roll-back-a-failed-etcd-upgrade");
+/// `docs/disasters.md#restore-a-deleted-cluster`
+pub const DELETED_CLUSTER: DocLink = DocLink("docs/disasters.md#restore-a-deleted-cluster");
 /// `docs/deploy.md#enable-automated-recovery`
 pub const ENABLE_RECOVER: DocLink = DocLink("docs/deploy.md#enable-automated-recovery");
 /// `docs/recover.md#if-etcd-manager-has-a-newer-backup`
@@ -83,15 +86,16 @@ pub const ETCDCTL_ON_NODE: DocLink = DocLink("docs/repairs.md#run-etcdctl");
 /// `docs/restore.md#if-the-members-do-not-become-healthy`
 pub const UNHEALTHY_MEMBERS: DocLink =
     DocLink("docs/restore.md#if-the-members-do-not-become-healthy");
-/// `docs/restore.md#inspect-a-volume`
-pub const INSPECT_VOLUME: DocLink = DocLink("docs/restore.md#inspect-a-volume");
-/// `docs/restore.md#build-a-standalone-etcd-from-one-member`
+/// `docs/other-restores.md#inspect-a-volume`
+pub const INSPECT_VOLUME: DocLink = DocLink("docs/other-restores.md#inspect-a-volume");
+/// `docs/other-restores.md#build-a-standalone-etcd-from-one-member`
 pub const REBUILD_FROM_ONE_MEMBER: DocLink =
-    DocLink("docs/restore.md#build-a-standalone-etcd-from-one-member");
+    DocLink("docs/other-restores.md#build-a-standalone-etcd-from-one-member");
 /// `docs/repairs.md#replace-a-lost-member`
 pub const ONE_MEMBER_LOST: DocLink = DocLink("docs/repairs.md#replace-a-lost-member");
-/// `docs/restore.md#restore-under-a-new-cluster-name`
-pub const RENAMED_CLUSTER: DocLink = DocLink("docs/restore.md#restore-under-a-new-cluster-name");
+/// `docs/other-restores.md#restore-under-a-new-cluster-name`
+pub const RENAMED_CLUSTER: DocLink =
+    DocLink("docs/other-restores.md#restore-under-a-new-cluster-name");
 /// `docs/restore.md#move-a-single-member-to-another-zone`
 pub const SINGLE_MEMBER_ZONE_LOST: DocLink =
     DocLink("docs/restore.md#move-a-single-member-to-another-zone");
@@ -101,8 +105,8 @@ pub const FAIL_OVER: DocLink = DocLink("docs/standby.md#fail-over");
 pub const RESTORE_STEPS: DocLink = DocLink("docs/restore.md#restore-procedure");
 /// `docs/restore.md#check-the-backup-store`
 pub const DESTRUCTIVE_ACTIONS: DocLink = DocLink("docs/restore.md#check-the-backup-store");
-/// `docs/restore.md#use-etcd-manager-ctl`
-pub const RESTORE_WITHOUT_STACK: DocLink = DocLink("docs/restore.md#use-etcd-manager-ctl");
+/// `docs/other-restores.md#use-etcd-manager-ctl`
+pub const RESTORE_WITHOUT_STACK: DocLink = DocLink("docs/other-restores.md#use-etcd-manager-ctl");
 /// `docs/security.md#snapshots-with-kops-tags`
 pub const SNAPSHOTS_WITH_KOPS_TAGS: DocLink = DocLink("docs/security.md#snapshots-with-kops-tags");
 /// `docs/undelete.md#encrypted-objects`

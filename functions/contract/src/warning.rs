@@ -84,7 +84,7 @@ explained! {
          bucket",
     /// etcd-manager will upgrade the restored data to the newer etcd version in its spec.
     EtcdWillUpgrade = "EtcdWillUpgrade" =>
-        "If unwanted, [revert the version first](../restore.md#roll-back-a-failed-etcd-upgrade)",
+        "If unwanted, [revert the version first](../disasters.md#roll-back-a-failed-etcd-upgrade)",
     /// Your AWS credentials could expire during the recovery, leaving the control plane down.
     CredentialsExpire = "CredentialsExpire" => "Renew them before confirming",
     /// EC2 status checks could not be retrieved, so a stopped node or an impaired volume, node or

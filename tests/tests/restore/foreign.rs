@@ -82,7 +82,7 @@ async fn missing_or_wrong_cluster_snapshot_is_refused() {
     let renamed = json!({"snapshot": snapshot, "cluster": "new.example.com"});
     let message = assert_refused(&account, &restore, &renamed, "InvalidRequest").await;
     assert!(
-        message.contains("docs/restore.md#restore-under-a-new-cluster-name"),
+        message.contains("docs/other-restores.md#restore-under-a-new-cluster-name"),
         "{message}"
     );
     assert_refused(

@@ -48,7 +48,7 @@ event! {
         /// Retires the members' current volumes: removes their kops tags, but does not delete them.
         /// Required if a member still has a volume.
         replace: bool = Switch(false),
-        /// If `false`, only creates volumes for [inspection](../restore.md#inspect-a-volume). The
+        /// If `false`, only creates volumes for [inspection](../other-restores.md#inspect-a-volume). The
         /// members keep their current volumes.
         cut_over: bool = Switch(defaults::CUT_OVER),
         /// If set to `empty`, also retires the volumes of members not in `members`. You then

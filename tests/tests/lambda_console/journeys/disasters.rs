@@ -1,4 +1,4 @@
-//! Follows two sections of `docs/restore.md`, and runs their AWS commands as printed. The test stands
+//! Follows two sections of `docs/disasters.md`, and runs their AWS commands as printed. The test stands
 //! in for kops, and does what kops 1.35.1 did on simulated AWS.
 
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use crate::etcds::CLUSTER;
 use crate::lambda_console::operator::{Invocation, summary};
 use crate::lambda_console::single_node::events_with;
 
-const MANUAL: &str = include_str!("../../../../docs/restore.md");
+const MANUAL: &str = include_str!("../../../../docs/disasters.md");
 const DELETION: &str = "Restore a deleted cluster";
 const UPGRADE: &str = "Roll back a failed etcd upgrade";
 /// Part of the key that records that step 4 has succeeded.
