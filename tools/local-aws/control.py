@@ -95,6 +95,8 @@ def delete_account(owner: Account, _: None) -> dict[str, Any]:
         owner.groups.members.close()
     for backends in (ebs_backends, ec2_backends):
         backends.pop(owner.id, None)
+    # moto also keeps a list of every object that it has made.
+    reset_model_data()
     return {}
 
 
@@ -105,7 +107,6 @@ def delete_all_accounts() -> None:
         for regions in list(accounts.values()):
             regions.clear()
         accounts.clear()
-    # moto also keeps a list of every object that it has made.
     reset_model_data()
     gc.collect()
     # What is left are caches, such as the models of services. The next collection can skip them.
