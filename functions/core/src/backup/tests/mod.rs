@@ -3,6 +3,7 @@
 mod accept_members;
 mod blank_volumes;
 mod discovery;
+mod documented_example;
 mod fresh;
 pub(crate) mod histories;
 mod max_prune;
