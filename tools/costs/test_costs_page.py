@@ -39,6 +39,7 @@ SCENARIOS = {
     "after a year, with 8 GiB volumes": CostScenario(volume_gib=8),
 }
 COPY_INTERVAL_HOURS = (1, 2, 3, 4, 6, 8, 12, 24)
+SHOWN_COPY_INTERVAL_HOURS = (1, 2, 6, 24)
 
 
 def render_table(rows: list[list[str]]) -> str:
@@ -60,7 +61,7 @@ def blank_volume_table() -> str:
 
 def copy_table() -> str:
     rows = [["copies per cluster and month", *CLUSTERS]]
-    for hours in COPY_INTERVAL_HOURS:
+    for hours in SHOWN_COPY_INTERVAL_HOURS:
         rows.append([f"`CopyInterval={hours}h`", *(f"${monthly_copy_price(etcds, hours):.0f}" for etcds in CLUSTERS.values())])
     return render_table(rows)
 
