@@ -1,7 +1,8 @@
 //! Decides which snapshots to delete. `backup` and `copy` delete no backup for any other reason.
 //!
 //! A recovery point stays if any pass gives it a [`KeepReason`], and no pass takes one away. So a
-//! finding of `verify` never causes an earlier deletion.
+//! finding of `verify` never causes an earlier deletion. A point that stays can still lose its
+//! surplus and failed snapshots, in pass 8.
 //!
 //! # The passes
 //!
@@ -15,15 +16,15 @@
 //! | 4 | The points as a restore sees them | The last good data before damage or a wipe, a usable quorum in an incomplete point, and the points that date such events |
 //! | 5 | The last snapshots of survivors | Writes that only a member that outlived its peers had |
 //! | 6 | A hold after a quorum got blank volumes | The point that the lost volumes were restored from, if no backup recorded that restore |
-//! | 7 | A lag while too few volumes are attached | The point of a rollback whose nodes have just been stopped |
+//! | 7 | While too few volumes are attached, passes 1 to 6 again, without the last two hours | The point of a rollback whose nodes have just been stopped |
 //! | 8 | Each point's snapshots | A surplus snapshot that may be the good one, and a failed one that shows why backups fail |
 //! | 9 | A pause, and the limit `MAX_PRUNE` | Old points that nothing would replace, or many at once after a mistake |
 //!
 //! # Where each reason comes from
 //!
 //! Paths are under `core/src/model`. The rules outside `pruning` belong to a lower layer, or need
-//! what only the caller knows. `copy` has no volumes to look at, and adds the points that its next
-//! run needs (`needed_points` in `core/src/copy/prune.rs`).
+//! what only the caller knows. `copy` adds the points that its next run needs, and the one that a
+//! failover restored (`plan` in `core/src/copy/prune.rs`).
 //!
 //! | pass | reason | file | function |
 //! |---|---|---|---|
@@ -55,7 +56,7 @@
 //! | 5 | `volume-replaced` | `point/survivor.rs` | `last_points_of_survivors` |
 //! | 6 | `before-blank-volumes` | `pruning/blank_volumes.rs` | `held_points` |
 //! | 7 | `cluster-stopped` | `pruning/lag.rs` | `split_at_lag` |
-//! | 8 | `not-deletable` | `pruning/expired.rs` | `expired_snapshots` |
+//! | 8 | `not-deletable` | `pruning/plan.rs` | `plan_prune` |
 //! | 9 | `member-failed`, `prune-off`, `doubtful-snapshots`, `locks-unknown` | `inventory/state.rs` | `prune_pause_reason` |
 //! | 9 | `max-prune` | `pruning/plan.rs` | `delete_oldest_first` |
 //!
