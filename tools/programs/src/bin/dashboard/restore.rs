@@ -52,11 +52,21 @@ pub(crate) async fn serve(account: LocalAccount, long_history: bool) -> Dashboar
                 .await;
         }
     }
-    for member in MEMBERS {
-        cluster.destroy_volume("main", member).await;
-        cluster.destroy_volume("events", member).await;
+    if long_history {
+        // Without Auto Scaling groups, the pictures would show deleted clusters.
+        for other in healthy {
+            other.start().await;
+        }
+        let plane = cluster.start().await;
+        plane.destroy_volumes("main", &MEMBERS).await;
+        plane.destroy_volumes("events", &MEMBERS).await;
+    } else {
+        for member in MEMBERS {
+            cluster.destroy_volume("main", member).await;
+            cluster.destroy_volume("events", member).await;
+        }
+        drop((cluster, healthy));
     }
-    drop((cluster, healthy));
     let functions = [
         ("console", TestFunction::named("console")),
         ("plan", TestFunction::plan()),
